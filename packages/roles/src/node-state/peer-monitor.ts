@@ -15,11 +15,12 @@ const RETRY_MS = 1_000;
 const FRESH_MS = 200;
 /** How long a request waits for a peer whose last probe failed. */
 const RECOVERY_WAIT_MS = 100;
+/** How many other nodes are asked to probe a peer that does not respond. */
 const RELAYS_MAX = 3;
 /** A link raises an alarm after this time, which spans two probes. */
 const GRACE_MS = 7_000;
 /** A node that stays registered for this long without responding must be running, because it renews its lease. */
-const REGISTERED_MS = 25_000;
+const PRESUMED_RUNNING_AFTER_MS = 25_000;
 
 /** What is known about the nodes at one moment. */
 export interface Observation {
@@ -51,9 +52,13 @@ interface Peer {
   readonly probe: Probe;
   /** The last state, reported by the peer itself or by another node that probed it on this node's behalf. */
   state?: NodeState | undefined;
+  /** When direct probes began to fail. Undefined unless the last one failed. */
   failingSinceMs?: number | undefined;
+  /** When the last direct probe started. */
   probedMs: number;
+  /** The direct probe in progress. */
   probing?: Promise<void> | undefined;
+  /** The probes through other nodes that are in progress. */
   relaying?: Promise<void> | undefined;
 }
 
@@ -61,14 +66,17 @@ export class PeerMonitor {
   readonly #deps: PeerMonitorDeps;
   readonly #peers = new Map<number, Peer>();
   /** When each broken link was first seen. */
-  #brokenSinceMs = new Map<string, number>();
+  #linkBrokenSinceMs = new Map<string, number>();
   #isClosed = false;
 
   constructor(deps: PeerMonitorDeps) {
     this.#deps = deps;
   }
 
-  /** `addresses` has the registered nodes. A `retained` node keeps its last address: it may only have lost the metadata. */
+  /**
+   * Sets the nodes to probe. `addresses` has the registered nodes. The `retained` nodes are not registered, but are
+   * still probed at their last address, because they may only have lost contact with the metadata.
+   */
   setPeers(addresses: ReadonlyMap<number, string>, retained: readonly number[]): void {
     const { nodeId, connect } = this.#deps;
     for (const { id, address, probe } of this.#peers.values()) {
@@ -93,7 +101,7 @@ export class PeerMonitor {
     const running = new Set([nodeId]);
     for (const { id, state, failingSinceMs } of this.#peers.values()) {
       if (state) states.set(id, state);
-      if (state || (isRegistered(id) && clock.now() - (failingSinceMs ?? clock.now()) >= REGISTERED_MS))
+      if (state || (isRegistered(id) && clock.now() - (failingSinceMs ?? clock.now()) >= PRESUMED_RUNNING_AFTER_MS))
         running.add(id);
       else if (failingSinceMs !== undefined) unresponsive.push(id);
     }
@@ -104,7 +112,7 @@ export class PeerMonitor {
   get lastingLinks(): BrokenLink[] {
     const nowMs = this.#deps.clock.now();
     return this.observation.brokenLinks.filter(
-      (link) => nowMs - (this.#brokenSinceMs.get(keyOf(link)) ?? nowMs) >= GRACE_MS,
+      (link) => nowMs - (this.#linkBrokenSinceMs.get(keyOf(link)) ?? nowMs) >= GRACE_MS,
     );
   }
 
@@ -116,7 +124,7 @@ export class PeerMonitor {
       for (const peer of this.#peers.values())
         if (peer.failingSinceMs !== undefined || nowMs - peer.probedMs >= PROBE_INTERVAL_MS) void this.#probe(peer);
       const keys = this.observation.brokenLinks.map(keyOf);
-      this.#brokenSinceMs = new Map(keys.map((key) => [key, this.#brokenSinceMs.get(key) ?? nowMs]));
+      this.#linkBrokenSinceMs = new Map(keys.map((key) => [key, this.#linkBrokenSinceMs.get(key) ?? nowMs]));
       await pause(clock, RETRY_MS, signal, 'aligned');
     }
     this.#isClosed = true;
@@ -164,7 +172,7 @@ export class PeerMonitor {
   }
 
   async #probeIndirectly(peer: Peer): Promise<void> {
-    const reaches = ({ state, failingSinceMs }: Peer) =>
+    const canRelay = ({ state, failingSinceMs }: Peer) =>
       failingSinceMs === undefined &&
       state?.unreachablePeers.every(({ nodeId, port }) => nodeId !== peer.id || port !== 'grpc');
     const ask = async ({ probe }: Peer) => {
@@ -172,7 +180,7 @@ export class PeerMonitor {
       // An older version ignores `relayTo`, and returns its own state.
       return summary.nodeState === undefined ? undefined : nodeStateOf(summary);
     };
-    const relays = [...this.#peers.values()].filter(reaches).slice(0, RELAYS_MAX);
+    const relays = [...this.#peers.values()].filter(canRelay).slice(0, RELAYS_MAX);
     const states = await Promise.all(relays.map((relay) => ask(relay).catch(() => undefined)));
     if (peer.failingSinceMs !== undefined) peer.state = states.find((state) => state !== undefined);
   }

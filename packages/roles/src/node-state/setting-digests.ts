@@ -10,7 +10,7 @@ const DIGEST_CHARACTERS = 8;
 export class SettingDigests {
   readonly #secret: string;
   readonly #digests = new Map<string, string>();
-  /** A file is compared by its content, which may change at any time. */
+  /** The file that each `*_file` setting names. It is compared by its content, which may change at any time. */
   readonly #paths = new Map<string, string>();
 
   constructor(settings: ReadonlyMap<string, unknown>, secret = '') {
@@ -21,6 +21,7 @@ export class SettingDigests {
     }
   }
 
+  /** Returns the digests in the format shown above. A file that is among `files` is represented by its content. */
   encode(files: readonly FileStatus[]): string {
     return Array.from(this.#digests, ([key, digest]) => {
       const path = this.#paths.get(key);

@@ -1,4 +1,4 @@
-// Sends a request to a node of the table.
+// Sends queries and commands to the nodes of the cluster: over gRPC to the others, and by a direct call to this one.
 
 import { type Config, type NodeRecord, RuntimeError } from '@robustmq/node-runtime';
 import { type BrokerOrder, type NodeAnswers, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
@@ -6,6 +6,7 @@ import type { RpcTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NodeTable } from './node-table.js';
 
+/** A node that did not answer a query. */
 export interface MissingNode {
   readonly node: number;
   readonly reason: string;
@@ -26,8 +27,9 @@ interface QueryingNode {
 
 type KnownNode = Pick<NodeRecord, 'nodeId' | 'addresses'> & { readonly roles?: NodeRecord['roles'] };
 
-interface Known {
+interface KnownEntry {
   readonly node: KnownNode;
+  /** When the node's registration ended. Undefined while it is registered. */
   readonly leftMs?: number;
 }
 
@@ -42,24 +44,24 @@ const UNKNOWN_ADDRESS =
 export class ClusterNodes {
   /** The id of this node. Undefined in a command, which reaches all nodes over gRPC. */
   readonly local: number | undefined;
-  readonly #local: LocalAnswers | undefined;
+  readonly #localAnswers: LocalAnswers | undefined;
   readonly #clock: Clock;
   readonly #calls: NodeCalls;
   readonly #table: NodeTable | undefined;
   /** The nodes that are registered, or were until `leftMs`. Until the table is loaded, those of meta.peers. */
-  #known: ReadonlyMap<number, Known>;
+  #known: ReadonlyMap<number, KnownEntry>;
 
   constructor({ config, tls, clock }: QueryingNode, own: LocalAnswers | undefined, table?: NodeTable) {
     this.local = own && config.node_id;
-    this.#local = own;
+    this.#localAnswers = own;
     this.#clock = clock;
     this.#calls = new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client });
     this.#table = table;
     const configured = [config.node_id, ...config.meta.peers.keys()];
     this.#known = new Map(configured.map((nodeId) => [nodeId, { node: { nodeId, addresses: {} } }]));
     table?.onChange(() => {
-      const previous = this.#current().filter(({ node }) => node.roles !== undefined);
-      this.#known = new Map<number, Known>([
+      const previous = this.#recentEntries().filter(({ node }) => node.roles !== undefined);
+      this.#known = new Map<number, KnownEntry>([
         ...previous.map(({ node, leftMs = clock.now() }) => [node.nodeId, { node, leftMs }] as const),
         ...table.rows.flatMap(({ id, registration: node }) => (node ? [[id, { node }] as const] : [])),
       ]);
@@ -73,7 +75,7 @@ export class ClusterNodes {
     input: object,
     timeoutMs?: number,
   ): Promise<object> {
-    const own = nodeId === this.local ? this.#local : undefined;
+    const own = nodeId === this.local ? this.#localAnswers : undefined;
     const calls = this.#calls;
     const address = (): string => {
       if (grpc === undefined) throw new RuntimeError('NO_ANSWER', UNKNOWN_ADDRESS);
@@ -98,16 +100,16 @@ export class ClusterNodes {
   }
 
   isRegistered(node: number): boolean {
-    return this.#current().some((known) => known.node.nodeId === node && known.leftMs === undefined);
+    return this.#recentEntries().some((known) => known.node.nodeId === node && known.leftMs === undefined);
   }
 
   /** Returns the nodes that are registered, or were until recently. Never rejects. */
   async list(): Promise<readonly KnownNode[]> {
     await this.#table?.refresh({ only: 'registration' });
-    return this.#current().map(({ node }) => node);
+    return this.#recentEntries().map(({ node }) => node);
   }
 
-  #current(): Known[] {
+  #recentEntries(): KnownEntry[] {
     const nowMs = this.#clock.now();
     return [...this.#known.values()].filter(({ leftMs = nowMs }) => nowMs - leftMs <= MAY_SERVE_MS);
   }

@@ -10,13 +10,17 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { type Expectation, keyOf, NODE_KEYS, prefixesDeletedBy } from './node-keys.js';
 import type { NodeRow } from './node-rows.js';
 
-const RESTART_MS_MAX = 600_000;
+/** How long a node that has announced a restart is expected back. */
+const RESTART_LEASE_MS = 600_000;
 /**
  * The timeout for recording a shutdown. It allows for a Raft election, but keeps a lost quorum from blocking the
  * shutdown.
  */
 const LEAVE_MS_MAX = 2_500;
-/** Bounds the list when brokers get a new node id at every start. The oldest entries are dropped. */
+/**
+ * The most unreachable nodes that are tracked; the oldest are dropped. Without a limit, the list would keep growing
+ * when brokers get a new node id at every start.
+ */
 export const UNREACHABLE_NODES_MAX = 100;
 
 type Self = Pick<NodeRecord, 'nodeId' | 'roles' | 'addresses' | 'zone'>;
@@ -81,7 +85,7 @@ export class ExpectedNodes {
         );
         await forgetNode(this.#deps.meta, id);
       }
-      // Only with the meta role, because a removed member may continue to run as a broker.
+      // Stop expecting a removed member only if it last had the meta role. Otherwise it may continue as a broker.
       else if (row.roles?.includes('meta') && removed().includes(id)) await this.#replace(row, undefined);
       else if (expectation && expectation.silentSince === undefined)
         await this.#replace(row, { ...expectation, underReplicated: undefined, silentSince: clock.wallTime() });
@@ -93,7 +97,10 @@ export class ExpectedNodes {
     if (!own.entries.expectation?.value.equals(encode(current))) await this.#replace(own, current);
   }
 
-  /** Does nothing if the row is out of date. */
+  /**
+   * Writes or deletes the node's expectation key, unless that key or the registration has changed since the row was
+   * read.
+   */
   async #replace({ id, entries }: NodeRow, expectation: Expectation | undefined): Promise<void> {
     const key = keyOf('expectation', id);
     await this.#deps.meta.transact({
@@ -105,7 +112,7 @@ export class ExpectedNodes {
 
 /** Records that a node is about to stop, and is expected back. Errors: MetaError. */
 export async function expectRestart(meta: MetaClient, node: Self): Promise<void> {
-  const { id: lease } = await meta.grantLease(RESTART_MS_MAX);
+  const { id: lease } = await meta.grantLease(RESTART_LEASE_MS);
   await meta.put(keyOf('restart', node.nodeId), encode(expectationOf(node)), { lease });
 }
 

@@ -8,8 +8,10 @@ import { departedMembers, type NodeRow } from './node-rows.js';
 
 export class FormerVoters {
   readonly #meta: MetaClient;
-  readonly #recorded = new Set<number>();
-  readonly #read = new Set<number>();
+  /** The nodes whose `formerVoter` key is known to exist. */
+  readonly #formerVoters = new Set<number>();
+  /** The unregistered nodes whose key has been looked up, whether or not it exists. */
+  readonly #lookedUp = new Set<number>();
 
   constructor(meta: MetaClient) {
     this.#meta = meta;
@@ -18,21 +20,21 @@ export class FormerVoters {
   /** Reads and writes at most once for each removed member. Errors: MetaError. */
   async update(rows: readonly NodeRow[], removed: readonly number[]): Promise<void> {
     for (const { id, isInJournal, decommission, registration } of rows) {
-      if (!removed.includes(id) || !isInJournal || decommission === 'removed' || this.#recorded.has(id)) continue;
+      if (!removed.includes(id) || !isInJournal || decommission === 'removed' || this.#formerVoters.has(id)) continue;
       const key = keyOf('formerVoter', id);
       if (registration?.roles.includes('meta') === false) {
         await this.#meta.put(key, Buffer.from('{}'));
-        this.#recorded.add(id);
-      } else if (registration === undefined && !this.#read.has(id)) {
-        if (await this.#meta.get(key)) this.#recorded.add(id);
-        this.#read.add(id);
+        this.#formerVoters.add(id);
+      } else if (registration === undefined && !this.#lookedUp.has(id)) {
+        if (await this.#meta.get(key)) this.#formerVoters.add(id);
+        this.#lookedUp.add(id);
       }
     }
   }
 
   /** Those of the removed members that are not expected back. */
   departed(rows: readonly NodeRow[], removed: readonly number[]): number[] {
-    const expected = rows.filter(({ id, decommission }) => this.#recorded.has(id) && decommission !== 'removed');
+    const expected = rows.filter(({ id, decommission }) => this.#formerVoters.has(id) && decommission !== 'removed');
     return departedMembers(rows, removed).filter((member) => expected.every(({ id }) => id !== member));
   }
 }

@@ -7,7 +7,7 @@ export interface MissingRole {
   readonly role: 'meta' | 'journal';
 }
 
-/** `members` are those of the metadata. */
+/** `members` has the node ids of the metadata service's Raft members. */
 export function missingRoles(rows: readonly NodeRow[], members: readonly number[] = []): MissingRole[] {
   // A cluster in which no node runs a journal stores its messages elsewhere, or reports them as unavailable.
   const hasJournal = runningIds(rows, 'journal').length > 0;

@@ -19,10 +19,10 @@ export function hostsOf(rows: readonly NodeRow[], peers: ReadonlyMap<number, Add
     addresses.set(id, { ...address, host: (isIP(address.host) !== 0 && joined?.machine) || address.host });
   }
   // Add the port only if it differs. A node that replaces another has the same host and port.
-  const isShared = ({ host, port }: Address) =>
+  const sharesHost = ({ host, port }: Address) =>
     [...addresses.values()].some((other) => other.host === host && other.port !== port);
   return Object.fromEntries(
-    Array.from(addresses, ([id, address]) => [id, isShared(address) ? formatAddress(address) : address.host]),
+    Array.from(addresses, ([id, address]) => [id, sharesHost(address) ? formatAddress(address) : address.host]),
   );
 }
 

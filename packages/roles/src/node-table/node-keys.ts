@@ -25,7 +25,7 @@ const Expectation = z.object({
   roles: z.array(z.string()),
   /** The advertised gRPC address. Earlier versions omit it. */
   address: z.string().optional(),
-  /** When a peer noticed that the node is not registered. */
+  /** When a peer noticed that the node is not registered, in Unix milliseconds. */
   silentSince: z.int().optional(),
   /**
    * The number of under-replicated segments, if this node audits the journal. It saves the other nodes from counting.
@@ -58,7 +58,7 @@ const json =
     }
   };
 
-/** Reads the key of `isInJournal`. */
+/** Decodes the value of the `isInJournal` key: whether the journal node is in service or is being drained. */
 export const decodeJournalMode = json(
   z.object({ mode: z.enum(['serves', 'drains']).default('serves') }).transform(({ mode }) => mode),
 );
@@ -70,7 +70,10 @@ export const NODE_KEYS = {
   registration: { prefix: NODE_KEY_PREFIX, deletedBy: 'owner', decode: decodeNodeRecord },
   /** Exists from a node's start until its graceful shutdown (expected-nodes.ts). */
   expectation: { prefix: 'expected-nodes/', deletedBy: 'forget', decode: json(Expectation) },
-  /** Written before a safe stop, under a lease. The next stop then waits even for a broker that stores nothing. */
+  /**
+   * Announces that the node will restart; written under a lease before it stops. The safe stop of the next node then
+   * waits for this one, even if this one is a broker that stores nothing.
+   */
   restart: { prefix: 'restarting-nodes/', deletedBy: 'forget', decode: json(Expectation) },
   /** Keeps a node in its zone while it is down. It outlasts the graceful shutdown of a metadata member. */
   lastZone: { prefix: 'node-zones/', deletedBy: 'forget', decode: (value: Buffer): string => value.toString() },
@@ -78,16 +81,20 @@ export const NODE_KEYS = {
   joined: { prefix: 'join/nodes/', deletedBy: 'removal', decode: json(JoinedNode) },
   /** See decommission-record.ts. */
   decommission: { prefix: 'decommissioned-nodes/', deletedBy: 'owner', decode: json(Decommission) },
+  /** Exists while the journal lists the node, whether or not it is running. */
   isInJournal: { prefix: JOURNAL_KEYS.nodes, deletedBy: 'owner', decode: exists },
   isLowOnMemory: { prefix: 'memory-alarms/', deletedBy: 'removal', decode: exists },
+  /** See node-bridges.ts. */
   bridges: { prefix: 'mqtt/bridges/nodes/', deletedBy: 'removal', decode: decodeBridges },
   /** See settings-record.ts. */
   settings: { prefix: 'settings/brokers/', deletedBy: 'removal', decode: json(SettingsRecord) },
   /** See former-voters.ts. */
   formerVoter: { prefix: 'former-voters/', deletedBy: 'removal' },
+  /** A broker that stores messages on its own disks (message-storage-location.ts). */
   storingBroker: { prefix: 'brokers-with-journal/', deletedBy: 'removal' },
   /** A node that `recover` has given up, until its last keys are deleted. Unlike a decommission, it leaves the id free. */
   lost: { prefix: 'lost-nodes/', deletedBy: 'adoption' },
+  /** The recorded jumps of the node's wall clock. */
   clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'adoption' },
   /** The epoch that fences a broker's session writes. Deleting it is safe, because a write needs that exact epoch. */
   fence: { prefix: BROKER_KEYS.fences, deletedBy: 'adoption' },
@@ -104,6 +111,7 @@ export type NodeValues = {
     : never;
 };
 
+/** The names of the keys that the node table watches: those that have a `decode` function. */
 export const FOLLOWED_KEYS = Object.entries(NODE_KEYS).flatMap(([name, key]) =>
   'decode' in key ? (name as keyof NodeValues) : [],
 );

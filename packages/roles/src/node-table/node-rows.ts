@@ -11,7 +11,7 @@ export interface NodeRow extends NodeValues {
    * stop. A decommission is a field of its own, because it can be in progress in any state.
    */
   readonly state: 'active' | 'unreachable' | 'restarting' | 'stopped';
-  /** Undefined for a stopped node that was not started with `join`, like `address`. */
+  /** This and `address` are undefined for a stopped node, unless it was started with `join`. */
   readonly roles: readonly string[] | undefined;
   /** The advertised gRPC address. */
   readonly address: string | undefined;
@@ -66,11 +66,12 @@ export function rowsOf(keys: Iterable<readonly [keyof NodeValues, Iterable<KeyVa
 function lacksBrokerRole(row: NodeRow): boolean {
   const { settings, entries } = row;
   // The roles in `restart` are not used, because that key outlives the next start, which may have other roles.
-  const source = (['registration', 'expectation', 'joined'] as const).find((name) => row[name]);
-  if (source && row[source]?.roles.includes('broker')) return false;
+  const rolesKey = (['registration', 'expectation', 'joined'] as const).find((name) => row[name]);
+  if (rolesKey && row[rolesKey]?.roles.includes('broker')) return false;
   if (settings?.isFormer) return true;
-  // Only a broker writes its record, so roles that are older than the record are outdated.
-  return ((source && entries[source]?.modRevision) ?? 0) > (entries.settings?.modRevision ?? 0);
+  // Only a broker writes a settings record, so roles that are older than that record are outdated.
+  const rolesRevision = (rolesKey && entries[rolesKey]?.modRevision) ?? 0;
+  return rolesRevision > (entries.settings?.modRevision ?? 0);
 }
 
 function stateOf({ registration, expectation, restart }: NodeValues): NodeRow['state'] {
@@ -94,8 +95,8 @@ export const departedMembers = (rows: readonly NodeRow[], removed: readonly numb
   });
 
 /**
- * Lists a node only once the time is stored. The keys of a row are followed separately, so a node that shuts down
- * gracefully may look unreachable for a moment.
+ * Returns the failed nodes. A node is listed only once a peer has stored the time of its failure, because the keys of a
+ * row are watched separately, so a node that shuts down gracefully may look unreachable for a moment.
  */
 export const unreachableNodes = (rows: readonly NodeRow[]): UnreachableNode[] =>
   rows.flatMap(({ id, state, expectation }) =>

@@ -11,14 +11,18 @@ import { type NodeRow, rowsOf, type UnreachableNode, unreachableNodes } from './
 
 type Name = keyof NodeValues;
 
-interface Keys {
+/** The keys under one prefix, as of a revision of the metadata. */
+interface PrefixSnapshot {
   readonly revision: number;
   readonly entries: Map<string, KeyValue>;
 }
 
 /** The timeout of a refresh, so that requests are also answered while the metadata has no quorum. */
 const REFRESH_MS_MAX = 1_000;
-/** After a failed refresh, requests do not wait for this long. Otherwise each of their queries would time out. */
+/**
+ * For this long after a failed refresh, refresh() returns without waiting for its read. Otherwise each query of a
+ * request would time out.
+ */
 const UNAVAILABLE_MS = 5_000;
 
 /** Reads the current rows directly from the metadata. Errors: MetaError. */
@@ -30,9 +34,10 @@ export async function readNodeRows(meta: MetaClient): Promise<NodeRow[]> {
 export class NodeTable {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
-  readonly #keys = new Map<Name, Keys>();
+  readonly #keys = new Map<Name, PrefixSnapshot>();
   readonly #listeners: (() => void)[] = [];
   #rows: readonly NodeRow[] = [];
+  /** When a refresh last failed. A successful read resets it. */
   #failedMs = Number.NEGATIVE_INFINITY;
 
   constructor({ meta, clock }: { readonly meta: MetaClient; readonly clock: Clock }) {
@@ -108,7 +113,7 @@ export class NodeTable {
       hasChanged = true;
       this.#keys.set(name, { revision, entries: new Map(kvs.map((kv) => [kv.key, kv])) });
     }
-    if (hasChanged) this.#publish();
+    if (hasChanged) this.#rebuildRows();
   }
 
   async #follow(name: Name, signal: AbortSignal): Promise<void> {
@@ -122,11 +127,11 @@ export class NodeTable {
         applyEvents(update.events, known.entries);
         this.#keys.set(name, { revision: update.revision, entries: known.entries });
       } else continue;
-      this.#publish();
+      this.#rebuildRows();
     }
   }
 
-  #publish(): void {
+  #rebuildRows(): void {
     if (!this.isLoaded) return;
     this.#rows = rowsOf(Array.from(this.#keys, ([name, { entries }]) => [name, entries.values()] as const));
     for (const listener of this.#listeners) listener();

@@ -11,9 +11,9 @@ import { formatDuration } from '../status/bridge-status.js';
 import { runningBroker } from './broker-instance.js';
 import type { Node } from './node.js';
 
-type Measured = Awaited<ReturnType<RunningBroker['admin']['backlogRanking']['find']>>[number];
+type MeasuredBacklog = Awaited<ReturnType<RunningBroker['admin']['backlogRanking']['find']>>[number];
 
-export interface Backlog extends Omit<Measured, 'oldestAtMs'> {
+export interface Backlog extends Omit<MeasuredBacklog, 'oldestAtMs'> {
   readonly oldestMessageAgeMs: number;
   readonly advice: string;
   readonly command: string;
@@ -31,7 +31,8 @@ const LISTED_MAX = 3;
 /** A queue below both limits is ordinary traffic. */
 const NOTABLE = { bytes: MiB, ageMs: 60_000 } as const;
 
-const REMEDIES = {
+/** The parts of the advice: how to get a backlog delivered, how to delete it, and the command to suggest. */
+const REMEDIES_BY_KIND = {
   session: { delivery: 'Let its client catch up', deletion: 'delete the session', command: 'clients delete' },
   bridge: {
     delivery: 'Restore its connection',
@@ -51,9 +52,9 @@ const byAge = (one: Backlog, other: Backlog): number => other.oldestMessageAgeMs
 /** Reports the brokers that respond within `timeoutMs`. Never rejects. */
 export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Promise<BacklogReport> {
   const { clock, config, facts } = node;
-  const measured: Measured[] = [];
+  const measured: MeasuredBacklog[] = [];
   const missing = new Map<number, string>();
-  const collect = async (nodeId: number, ask: () => Promise<readonly Measured[]>): Promise<void> => {
+  const collect = async (nodeId: number, ask: () => Promise<readonly MeasuredBacklog[]>): Promise<void> => {
     missing.set(nodeId, 'no response yet');
     try {
       measured.push(...(await ask()));
@@ -72,7 +73,7 @@ export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Pr
       // The response is that of localBacklogs().
       collect(
         peer.nodeId,
-        async () => ((await nodes.ask(peer, 'backlogs', {}, timeoutMs)) as { items: Measured[] }).items,
+        async () => ((await nodes.ask(peer, 'backlogs', {}, timeoutMs)) as { items: MeasuredBacklog[] }).items,
       ),
     );
     await Promise.all(requests);
@@ -91,13 +92,13 @@ export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Pr
 }
 
 /** Errors: StorageError. */
-export async function localBacklogs(node: Pick<Node, 'facts'>): Promise<{ items: Measured[] }> {
+export async function localBacklogs(node: Pick<Node, 'facts'>): Promise<{ items: MeasuredBacklog[] }> {
   return { items: (await runningBroker(node)?.admin.backlogRanking.find()) ?? [] };
 }
 
-function withRemedy({ oldestAtMs, ...backlog }: Measured, { app, clock }: ReportingNode): Backlog {
+function withRemedy({ oldestAtMs, ...backlog }: MeasuredBacklog, { app, clock }: ReportingNode): Backlog {
   const { kind, name } = backlog;
-  const { delivery, deletion, command } = REMEDIES[kind];
+  const { delivery, deletion, command } = REMEDIES_BY_KIND[kind];
   return {
     ...backlog,
     oldestMessageAgeMs: Math.max(0, Math.round(ageOf(clock, oldestAtMs))),
@@ -122,10 +123,13 @@ export function describeBacklogs(
     const text = `${rank} backlog: ${one.kind} ${JSON.stringify(one.name)}, ${size}, ${age}`;
     return offersDeletion
       ? { text: `${text}. ${one.advice}:`, command: one.command }
-      : { text: `${text}. ${REMEDIES[one.kind].delivery}`, command: '' };
+      : { text: `${text}. ${REMEDIES_BY_KIND[one.kind].delivery}`, command: '' };
   });
 }
 
-/** A route without a login must not reveal client ids if /clients requires one. */
+/**
+ * Whether the response of an HTTP route may contain client ids. `http.open` lists the routes that need no login. Such a
+ * route must not reveal client ids if /clients requires a login.
+ */
 export const mayNameClients = ({ http: { open } }: Pick<Config, 'http'>, route: 'health' | 'status'): boolean =>
   !open.includes(route) || open.includes('clients');

@@ -54,6 +54,7 @@ export class BridgeMetadataStore implements QueueRecords {
     await this.#meta.put(`${RETAINED}${name}`, Buffer.from(JSON.stringify(record)));
   }
 
+  /** Returns the names of all recorded queues, open or closed. */
   async names(): Promise<string[]> {
     return [...(await this.#readPrefix(QUEUES)).keys()];
   }
@@ -83,6 +84,7 @@ export class BridgeMetadataStore implements QueueRecords {
     }
   }
 
+  /** Makes the bridge `to` deliver the queue of the bridge `removed`. */
   async assign(removed: string, to: string): Promise<void> {
     await this.#meta.put(`${ASSIGNED}${removed}`, Buffer.from(to));
   }
@@ -92,6 +94,7 @@ export class BridgeMetadataStore implements QueueRecords {
     return this.#readPrefix(ASSIGNED);
   }
 
+  /** Returns the removed bridges whose queues this bridge delivers. */
   async assignedTo(name: string): Promise<string[]> {
     return [...(await this.assignments())].flatMap(([removed, to]) => (to === name ? removed : []));
   }

@@ -7,16 +7,20 @@ import type { BridgeEligibility, BridgesOfNode } from '../node-table/node-bridge
 export interface BridgeNodes {
   /** The bridges of every node, also of those that are down. */
   readonly configured: ReadonlyMap<number, BridgesOfNode>;
+  /** The nodes whose broker is active. */
   readonly serving: readonly number[];
+  /** The nodes that an operator has drained. They are not chosen. */
   readonly drained: readonly number[];
+  /** The nodes that are known to have no broker role. */
   readonly formerBrokers?: readonly number[];
   /**
-   * The serving brokers of a previous version, with the bridges that each says it runs; undefined until it has said so.
-   * Its choice cannot be computed, because it depends on the `nodes` in its own file.
+   * By node id, the bridges that each serving broker of an older release says it runs; undefined until it has answered.
+   * Which bridges it runs cannot be computed, because that depends on `bridges.NAME.nodes` in its own file.
    */
   readonly previousVersion: ReadonlyMap<number, readonly string[] | undefined>;
 }
 
+/** Returns the node that runs the bridge, or undefined if no node can. */
 export function ownerOf(name: string, nodes: BridgeNodes): number | undefined {
   const { configured, serving, drained, previousVersion } = nodes;
   for (const [node, running] of previousVersion)
@@ -38,7 +42,7 @@ function mixedHash(text: string): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** Whether the `nodes` of a bridge admit the node with this id and these host names. */
+/** Whether the setting `bridges.NAME.nodes` admits the node with this id and these host names. */
 export function admitsNode(
   nodes: readonly (number | string)[] | undefined,
   id: number,

@@ -17,6 +17,7 @@ import type { OrphanReport } from './orphaned-bridge-queues.js';
 /** A broker whose listeners are open. */
 export interface ServingBroker {
   readonly broker: RunningBroker;
+  /** The digests with which other brokers compare their settings (setting-digests.ts). */
   readonly settings?: { readonly digests: string };
   /** The wall-clock time at which it started. */
   readonly startedMs: number;
@@ -52,6 +53,7 @@ export class BrokerInstance implements AsyncDisposable {
   readonly metrics: ReturnType<NodeMetrics['part']>;
   /** Has its own seed, so that an instance does not reuse the producer ids of the previous one. */
   readonly prng: Prng = createPrng(randomSeed());
+  /** The health checks of this instance, which end with it. */
   readonly checks: ReturnType<Health['part']>;
   /** The addresses of the listeners, by their key, such as `mqtt` or `ws`. */
   readonly addresses = new Map<string, string>();

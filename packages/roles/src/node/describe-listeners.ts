@@ -5,6 +5,7 @@ import { type Config, enabledListeners } from '@robustmq/node-runtime';
 export type ListenerSettings = ReturnType<typeof enabledListeners>[number];
 
 export interface ShownListener {
+  /** The description in the log, such as `MQTT over TLS (devices)`. */
   readonly what: string;
   /** The components of the URL that client libraries accept. */
   readonly scheme: string;
@@ -12,6 +13,10 @@ export interface ShownListener {
   readonly path: string;
 }
 
+/**
+ * By protocol: `key` names a listener among a node's addresses, `what` describes it in the log, and `label` is the
+ * short form that accompanies an address.
+ */
 const PROTOCOLS = {
   tcp: { key: 'mqtt', what: 'MQTT', scheme: 'mqtt', label: undefined },
   tls: { key: 'tls', what: 'MQTT over TLS', scheme: 'mqtts', label: 'TLS' },
@@ -20,18 +25,21 @@ const PROTOCOLS = {
   quic: { key: 'quic', what: 'MQTT over QUIC', scheme: 'quic', label: undefined },
 } as const;
 
+/** A built-in listener is named after its protocol. */
+const isBuiltIn = ({ name, protocol }: Pick<ListenerSettings, 'name' | 'protocol'>): boolean => name === protocol;
+
 /** Returns the listener's key among a node's addresses: `tls` if it is built in, `tls.devices` if it is named. */
 export function addressKeyOf({ name, protocol }: Pick<ListenerSettings, 'name' | 'protocol'>): string {
   const { key } = PROTOCOLS[protocol];
-  return name === protocol ? key : `${key}.${name}`;
+  return isBuiltIn({ name, protocol }) ? key : `${key}.${name}`;
 }
 
 /** Selects the client listeners from a node's addresses, ordered by protocol. A label is such as `devices: TLS`. */
 export function listenerAddresses(addresses: Readonly<Record<string, string>>): { address: string; label: string }[] {
   return Object.values(PROTOCOLS).flatMap(({ key, label }) =>
-    Object.entries(addresses).flatMap(([written, address]) => {
-      const [protocol, name] = written.split('.');
-      return protocol === key ? [{ address, label: [name, label].filter(Boolean).join(': ') }] : [];
+    Object.entries(addresses).flatMap(([addressKey, address]) => {
+      const [protocolKey, name] = addressKey.split('.');
+      return protocolKey === key ? [{ address, label: [name, label].filter(Boolean).join(': ') }] : [];
     }),
   );
 }
@@ -47,6 +55,6 @@ export function listenersOf(node: {
     const path = listener.protocol === 'ws' || listener.protocol === 'wss' ? listener.path : '';
     return address === undefined
       ? []
-      : [{ what: name === protocol ? what : `${what} (${name})`, scheme, address, path }];
+      : [{ what: isBuiltIn(listener) ? what : `${what} (${name})`, scheme, address, path }];
   });
 }

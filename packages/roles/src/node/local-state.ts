@@ -15,6 +15,7 @@ export function localState(node: LocalNode, report?: HealthReport): NodeState {
   const broker = runningBroker(node);
   const memoryPressure = memory?.refusesConnections ? 'critical' : (memory?.pressure ?? 'normal');
   const isHealthy = report && report.status !== 'not ready';
+  // The peer brokers that are unreachable, that this broker could not reconnect to, and whose link is too slow.
   const { silent = brokerInstance?.unreachableBrokers ?? [], blocked = [], slow = [] } = broker?.cluster ?? {};
   const slowPeers = new Set([...slow, ...(journal?.slowReplicas() ?? []), ...(brokerInstance?.slowWriters?.() ?? [])]);
   return {
@@ -39,5 +40,6 @@ function phaseOf({ health, facts: { lifecycle, brokerInstance } }: LocalNode): N
   if (lifecycle === 'stopping') return 'stopping';
   if (brokerInstance?.drain?.isDrained) return 'drained';
   if (health.standsBy !== undefined) return 'standby';
-  return (brokerInstance ? brokerInstance.serving : lifecycle) === undefined ? 'starting' : 'running';
+  const hasStarted = brokerInstance ? brokerInstance.serving !== undefined : lifecycle !== undefined;
+  return hasStarted ? 'running' : 'starting';
 }

@@ -28,7 +28,7 @@ export interface NodeBridges {
   readonly problems?: readonly BridgeProblem[] | undefined;
 }
 
-const PREFIX = '$bridge/';
+const BRIDGE_CLIENT_PREFIX = '$bridge/';
 
 interface OrphanDeps {
   readonly broker: RunningBroker;
@@ -38,7 +38,7 @@ interface OrphanDeps {
 
 /** Returns the names of the bridges that have a session on this broker. */
 export const sessionNamesAt = async ({ admin }: RunningBroker): Promise<string[]> =>
-  (await admin.bridges.clientIds()).map((clientId) => clientId.slice(PREFIX.length));
+  (await admin.bridges.clientIds()).map((clientId) => clientId.slice(BRIDGE_CLIENT_PREFIX.length));
 
 /**
  * Reports which of the named sessions are orphaned: no serving node has their bridge in its configuration. Errors:
@@ -48,18 +48,18 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
   if (names.length === 0) return [];
   const { broker, records } = deps;
   const [configured, assignments] = await Promise.all([records.configured(), records.assignments()]);
-  const isUsed = (name: string) =>
+  const isConfigured = (name: string) =>
     broker.cluster?.nodes.some((node) => (configured.get(node)?.get(name) ?? 'unconfigured') !== 'unconfigured');
   const reports: OrphanReport[] = [];
-  for (const name of names.filter((one) => !isUsed(one))) {
-    const all = await broker.admin.bridges.subscriptionsOf(`${PREFIX}${name}`);
+  for (const name of names.filter((one) => !isConfigured(one))) {
+    const all = await broker.admin.bridges.subscriptionsOf(`${BRIDGE_CLIENT_PREFIX}${name}`);
     if (all === undefined) continue;
-    const out = all.filter(({ filter }) => !filter.startsWith(PREFIX));
+    const out = all.filter(({ filter }) => !filter.startsWith(BRIDGE_CLIENT_PREFIX));
     const { deadLetters } = (await records.get(name)) ?? {};
     reports.push({
       name,
       filters: [...new Set(out.map(({ filter }) => filter))],
-      queued: await broker.admin.bridges.queuedFor(`${PREFIX}${name}`),
+      queued: await broker.admin.bridges.queuedFor(`${BRIDGE_CLIENT_PREFIX}${name}`),
       behindMs: await lagMsOf(name, deps),
       ...(deadLetters !== undefined && { deadLetters }),
       isGrowing: out.some(({ state }) => state === 'active'),

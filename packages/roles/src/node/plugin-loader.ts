@@ -47,13 +47,13 @@ export async function preloadPlugins({ loaded, clock, log, context }: StartingNo
     failures.log({ plugin, err }, 'a plug-in did not handle an error');
     return true;
   };
-  subscribe('net.server.socket', adoptSocket);
+  subscribe('net.server.socket', bindSocketToPlugin);
   context.adopt({ handlesFault }); // first, because a module may fail in the background while the next one loads
   plugins = await importPlugins(loaded, clock);
 }
 
 /** Attributes the events of a socket to the plug-in whose server has accepted it. Node.js 20 loses that context. */
-function adoptSocket(message: unknown): void {
+function bindSocketToPlugin(message: unknown): void {
   const plugin = currentPlugin();
   if (plugin === undefined) return;
   const { socket } = Object(message);
@@ -88,18 +88,22 @@ export async function importPlugins({ config, origins, file }: LoadedConfig, clo
           ? `is missing: there is no file ${resolve(base, name)}`
           : `is missing: it is neither a file nor an installed package in ${base}. Run npm install there`,
       );
-    const timed = async (step: string, work: () => unknown): Promise<unknown> => {
+    const runPluginStep = async (step: string, work: () => unknown): Promise<unknown> => {
       try {
         return await withTimeout(clock, () => runAsPlugin(name, work));
       } catch (error) {
         throw invalid(`${step}: ${await locationOf(error, path)}: ${errorMessage(error).split('\n')[0]}`, error);
       }
     };
-    const exported = Object(await timed('cannot be loaded', () => import(pathToFileURL(path).href))).default;
+    const exported = Object(await runPluginStep('cannot be loaded', () => import(pathToFileURL(path).href))).default;
     const main: unknown = typeof exported === 'function' ? exported : exported?.default; // ESM compiled to CommonJS
     if (typeof main !== 'function')
       throw invalid(`has no function as its default export: write export default function (aedes) { … } in ${path}`);
-    plugins.push({ name, file: path, install: async (aedes) => void (await timed('failed', () => main(aedes))) });
+    plugins.push({
+      name,
+      file: path,
+      install: async (aedes) => void (await runPluginStep('failed', () => main(aedes))),
+    });
   }
   return plugins;
 }
@@ -115,7 +119,7 @@ async function findModule(name: string, base: string): Promise<string | undefine
     if (Object(error).code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') return undefined;
     // An ESM-only package. A child process resolves it, because import.meta.resolve() needs a flag to accept a base
     // directory.
-    const { stdout } = await runNode('console.log(import.meta.resolve(process.argv[1]))', name, base);
+    const { stdout } = await runScriptInChild('console.log(import.meta.resolve(process.argv[1]))', name, base);
     return stdout.startsWith('file:') ? fileURLToPath(stdout.trim()) : undefined;
   }
 }
@@ -134,7 +138,7 @@ async function locationOf(error: unknown, file: string): Promise<string> {
   let frames = framesOf(error).filter((frame) => !frame.startsWith(SERVER_DIRECTORY));
   if (frames.length === 0 && error instanceof SyntaxError) {
     // Node.js prints the position of a syntax error in an ES module only when the error terminates a process.
-    const { stderr } = await runNode('await import(process.argv[1])', pathToFileURL(file).href, dirname(file));
+    const { stderr } = await runScriptInChild('await import(process.argv[1])', pathToFileURL(file).href, dirname(file));
     frames = framesOf({ stack: stderr });
   }
   return frames.find((frame) => frame.startsWith(`${file}:`)) ?? frames[0] ?? file;
@@ -155,8 +159,8 @@ function framesOf(error: unknown): string[] {
 function pluginAtFault(fault: unknown, plugins: readonly Pick<Plugin, 'name' | 'file'>[]): string | undefined {
   const frames = framesOf(fault);
   const [innermost = ''] = frames;
-  const authorOf = (frame: string) => plugins.find(({ file }) => frame.startsWith(`${file}:`))?.name;
-  if (innermost.startsWith(SERVER_DIRECTORY) && authorOf(innermost) === undefined) {
+  const pluginOfFrame = (frame: string) => plugins.find(({ file }) => frame.startsWith(`${file}:`))?.name;
+  if (innermost.startsWith(SERVER_DIRECTORY) && pluginOfFrame(innermost) === undefined) {
     // The error was thrown in the server's code, whose state is then unknown. It counts as the plug-in's only if the
     // server passed it to the plug-in on purpose.
     const isReported = fault instanceof CodedError || passedErrors.has(Object(fault));
@@ -166,10 +170,10 @@ function pluginAtFault(fault: unknown, plugins: readonly Pick<Plugin, 'name' | '
   // the packages in a plug-in's directory too, so only the plug-in's own modules count.
   const isOwnModule = ({ file }: Pick<Plugin, 'file'>) =>
     innermost.startsWith(join(dirname(file), sep)) && !innermost.includes('node_modules', dirname(file).length);
-  return currentPlugin() ?? frames.map(authorOf).find(Boolean) ?? plugins.find(isOwnModule)?.name;
+  return currentPlugin() ?? frames.map(pluginOfFrame).find(Boolean) ?? plugins.find(isOwnModule)?.name;
 }
 
-function runNode(script: string, argument: string, cwd: string): Promise<{ stdout: string; stderr: string }> {
+function runScriptInChild(script: string, argument: string, cwd: string): Promise<{ stdout: string; stderr: string }> {
   const args = ['--input-type=module', '--eval', script, '--', argument];
   return new Promise((done) => {
     execFile(process.execPath, args, { cwd, timeout: LOAD_MS }, (_error, stdout, stderr) => done({ stdout, stderr }));

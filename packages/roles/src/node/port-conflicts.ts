@@ -22,12 +22,12 @@ export async function withAllTakenPorts(error: unknown, config: Config, own: Ite
   const isOwn = ({ port }: Address) => listening.some((address) => address.endsWith(`:${port}`));
   const taken = binds.filter(({ bind }, at) => isTaken[at] && !isOwn(bind));
   if (taken.length === 0) return error;
-  const given = new Set(binds.map(({ bind }) => bind.port));
+  const reservedPorts = new Set(binds.map(({ bind }) => bind.port));
   const flags: string[] = [];
   for (const { setting, bind } of taken) {
-    const free = await freeAbove(bind, given);
+    const free = await nextFreeAddress(bind, reservedPorts);
     if (free === undefined) return error;
-    given.add(free.port);
+    reservedPorts.add(free.port);
     flags.push(bindFlag(setting, free));
   }
   const [only] = taken;
@@ -48,9 +48,12 @@ function bindsOf({ grpc, http, mqtt, kafka, roles }: Config): { readonly setting
   ];
 }
 
-async function freeAbove({ host, port }: Address, given: ReadonlySet<number>): Promise<Address | undefined> {
+async function nextFreeAddress(
+  { host, port }: Address,
+  reservedPorts: ReadonlySet<number>,
+): Promise<Address | undefined> {
   for (let next = port + 1; next <= Math.min(port + TRIED_MAX, PORT_MAX); next++)
-    if (!given.has(next) && !(await isInUse({ host, port: next }))) return { host, port: next };
+    if (!reservedPorts.has(next) && !(await isInUse({ host, port: next }))) return { host, port: next };
   return undefined;
 }
 

@@ -14,7 +14,7 @@ import { OVERRIDE_ADVICE, type ReloadPlan, RULE_KEYS } from '../settings/node-se
 import type { SharedSource } from '../settings/stored-settings.js';
 import { describePending } from '../status/status-descriptions.js';
 
-const SHARDS = 'mqtt.cluster.message_shards';
+const MESSAGE_SHARDS_KEY = 'mqtt.cluster.message_shards';
 
 /** The result of a reload. Settings are given as dotted keys. */
 export interface Reloaded {
@@ -29,6 +29,7 @@ export interface Reloaded {
   readonly failures: readonly string[];
   /** Newly edited settings that the stored file overrides. */
   readonly ignored: readonly string[];
+  /** The result as a sentence for the operator. */
   readonly say: string;
 }
 
@@ -110,7 +111,7 @@ export function pendingChanges(broker: ChangingBroker | undefined, form: Setting
   const shards = broker?.publisherShards.status().reason;
   return [
     ...(streams === undefined ? [] : [{ setting: settingKey('streams', form), detail: describePending(streams) }]),
-    ...(shards === undefined ? [] : [{ setting: SHARDS, detail: `: ${shards}` }]),
+    ...(shards === undefined ? [] : [{ setting: MESSAGE_SHARDS_KEY, detail: `: ${shards}` }]),
   ];
 }
 

@@ -44,6 +44,8 @@ const RESPONSE_MS_MAX = 3000;
 
 /** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
 export const CLUSTER_RESPONSE_MS_MAX = 15_000;
+/** The NO_ANSWER errors which mean that the server is running, but requires a login for its status. */
+const loginErrors = new WeakSet<RuntimeError>();
 
 /** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
 export interface ServerStatus {
@@ -75,21 +77,28 @@ export interface ServerStatus {
   readonly faultTolerance?: FaultToleranceReport;
   /** The queues that have dead letters, those with the most first. */
   readonly deadLetters?: readonly { readonly queue: string; readonly count: number }[];
-  /** Nodes that became unreachable without a graceful shutdown. */
+  /** The unreachable nodes: those that are down without a graceful shutdown. */
   readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
   /** The host of each node by its id, unless the nodes only have loopback addresses. */
   readonly hosts?: NodeHosts;
-  /** Descriptions of how messages are stored and who may connect. */
+  /** A sentence that describes how messages are stored. */
   readonly messages?: string;
+  /** A sentence that describes who may connect. */
   readonly clients?: string;
   /** Absent without a running broker, and in responses from earlier versions. */
   readonly streams?: StreamsStatus;
   readonly messageShards?: MessageShardsStatus;
-  /** When this node last completed a compaction round. Only the group coordinator runs them. */
+  /**
+   * When this node last completed a compaction of the message shards. Only the broker that coordinates the share groups
+   * compacts them.
+   */
   readonly lastCompactionMs?: number;
   /** Absent until the node has read the metadata. */
   readonly backup?: BackupReport;
-  /** Absent if the route must not name clients, and in responses from earlier versions. */
+  /**
+   * The largest and the oldest queues. They contain client ids, so this is absent if /status needs no login while
+   * /clients does. Also absent in responses from earlier versions.
+   */
   readonly backlogs?: BacklogReport;
   /** Whether the HTTP server has a dashboard. */
   readonly dashboard?: boolean;
@@ -101,13 +110,17 @@ export interface ServerAddress extends Address {
   readonly token: string | undefined;
 }
 
+/**
+ * Returns the HTTP address that the running server has recorded in its data directory, or else the configured one. If
+ * the user has named only the directory, the server at the configured address must be using that directory.
+ */
 export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> {
   const { data_path: dataPath, http } = loaded.config;
   const token = await readAdminToken(dataPath);
   const server = isNamedByDirectory(loaded, 'http.bind') ? await readRunningServer(dataPath) : undefined;
   if (server?.waitingFor) throw await noResponse(dataPath, server);
-  const noted = parseAddress(server?.addresses['http'] ?? '');
-  if (noted) return { ...reachable(noted), token };
+  const recordedAddress = parseAddress(server?.addresses['http'] ?? '');
+  if (recordedAddress) return { ...reachable(recordedAddress), token };
   if (http.bind === 'off') throw new RuntimeError('USAGE', 'http.bind is "off", so this server has no HTTP address');
   const address = { ...reachable(http.bind), token };
   if (isOnlyFromDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
@@ -153,10 +166,10 @@ export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config
   const { config } = loaded;
   const { data_path: dataPath, http, meta } = config;
   const server = isNamedByDirectory(loaded, 'grpc.bind') ? await readRunningServer(dataPath) : undefined;
-  const noted = parseAddress(server?.addresses['grpc'] ?? '');
-  if (noted) return { ...config, grpc: { ...config.grpc, bind: noted } };
-  const isNamedElsewhere = meta.backend === 'etcd' || meta.peers.size > 0 || config.join !== undefined;
-  if (isNamedElsewhere || !isOnlyFromDirectory(loaded, 'grpc.bind')) return config;
+  const recordedAddress = parseAddress(server?.addresses['grpc'] ?? '');
+  if (recordedAddress) return { ...config, grpc: { ...config.grpc, bind: recordedAddress } };
+  const hasClusterAddresses = meta.backend === 'etcd' || meta.peers.size > 0 || config.join !== undefined;
+  if (hasClusterAddresses || !isOnlyFromDirectory(loaded, 'grpc.bind')) return config;
   if (http.bind === 'off') throw await noResponse(dataPath, server);
   const { addresses } = await fetchStatus(await httpAddress(loaded));
   const bind = parseAddress(addresses['grpc'] ?? '');
@@ -180,23 +193,23 @@ export async function grpcAddress(loaded: LoadedConfig): Promise<Address> {
       { ...loaded.config, advertise_host: meta.peers.get(node)?.host ?? advertised },
       bind.port,
     );
-  // The node may be on another machine.
+  // A wildcard does not say which machine to call. The node may be on another one, which the HTTP host then names.
   return reachable(isWildcard(bind.host) && http.bind !== 'off' ? { host: http.bind.host, port: bind.port } : bind);
 }
 
 async function grpcBind(loaded: LoadedConfig): Promise<Address> {
   const { config, given } = loaded;
-  const isNamed = isNamedByDirectory(loaded, 'grpc.bind') && isNamedByDirectory(loaded, 'http.bind');
-  const server = isNamed ? await readRunningServer(config.data_path) : undefined;
+  const isLocatedByDirectory = isNamedByDirectory(loaded, 'grpc.bind') && isNamedByDirectory(loaded, 'http.bind');
+  const server = isLocatedByDirectory ? await readRunningServer(config.data_path) : undefined;
   if (server?.isEmbedded)
     throw new RuntimeError('NO_ANSWER', `the node on ${config.data_path} is running, but ${EMBEDDED_ADVICE}`);
-  const noted = parseAddress(server?.addresses['grpc'] ?? '');
-  if (noted) return noted;
-  const isOnlyNamed = isOnlyFromDirectory(loaded, 'grpc.bind');
-  if (!isOnlyNamed && (given.has('grpc.bind') || config.http.bind === 'off')) return config.grpc.bind;
+  const recordedAddress = parseAddress(server?.addresses['grpc'] ?? '');
+  if (recordedAddress) return recordedAddress;
+  const ignoresConfiguredAddress = isOnlyFromDirectory(loaded, 'grpc.bind');
+  if (!ignoresConfiguredAddress && (given.has('grpc.bind') || config.http.bind === 'off')) return config.grpc.bind;
   if (config.http.bind === 'off') throw await noResponse(config.data_path, server);
   const status = await fetchStatus(await httpAddress(loaded)).catch((error: unknown) => {
-    if (!errorMessage(error).includes('requires a login')) throw error;
+    if (!(error instanceof RuntimeError && loginErrors.has(error))) throw error;
   });
   return parseAddress(status?.addresses['grpc'] ?? '') ?? config.grpc.bind;
 }
@@ -213,11 +226,15 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
       cause: error,
     });
   });
-  if (status && 'code' in status && status.code === 'LOGIN_NEEDED')
-    throw new RuntimeError(
+  if (status && 'code' in status && status.code === 'LOGIN_NEEDED') {
+    // The setting `http.open` lists the routes that need no login.
+    const error = new RuntimeError(
       'NO_ANSWER',
       `the server at ${at} requires a login for its status (http.open): run this command as the user that runs the server, with its data directory (--data-path)`,
     );
+    loginErrors.add(error);
+    throw error;
+  }
   // these fields identify a RobustMQ server of any version
   if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
   throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${NO_SERVER_ADVICE}`);

@@ -23,12 +23,12 @@ interface ShutdownDeps {
 export async function watchShutdown(deps: ShutdownDeps): Promise<'complete' | 'stalled'> {
   const { clock, deadlineMs, isUnavailable, signal } = deps;
   const endMs = clock.now() + deadlineMs * DEADLINE_FRACTION;
-  let availableMs = clock.now();
+  let lastAvailableMs = clock.now();
   for (;;) {
     await pause(clock, Math.max(0, Math.min(POLL_INTERVAL_MS, endMs - clock.now())), signal);
     if (signal.aborted) return 'complete';
     if (clock.now() >= endMs) return 'stalled';
-    if (!(await isUnavailable())) availableMs = clock.now();
-    else if (!signal.aborted && clock.now() - availableMs >= UNAVAILABLE_MS_MAX) return 'stalled';
+    if (!(await isUnavailable())) lastAvailableMs = clock.now();
+    else if (!signal.aborted && clock.now() - lastAvailableMs >= UNAVAILABLE_MS_MAX) return 'stalled';
   }
 }

@@ -1,4 +1,8 @@
-/** The startup steps. Scripts may match the log fields `step` and `stepName`, so numbers and names never change. */
+/**
+ * The startup steps. Scripts may match the log fields `step` and `stepName`, so numbers and names never change.
+ * `notDone` and `waitsFor` are parts of messages: what has not happened if the step does not finish, and what it is
+ * waiting for.
+ */
 export const STEPS = {
   join: { number: 0, name: 'join', notDone: 'this node has not joined its cluster' },
   grpc: { number: 1, name: 'grpc', notDone: 'the gRPC server did not start' },

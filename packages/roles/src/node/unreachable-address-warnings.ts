@@ -17,7 +17,8 @@ const CHECKS_BEFORE_WARNING = 3;
 export class AddressConflicts {
   readonly #config: Config;
   readonly #warn: (text: string) => void;
-  #last: { readonly text: string; checks: number } = { text: '', checks: 0 };
+  /** The result of the last check (empty if there was no conflict), and how many consecutive checks have had it. */
+  #lastConflict: { readonly text: string; checks: number } = { text: '', checks: 0 };
 
   constructor(config: Config, warn: (text: string) => void) {
     this.#config = config;
@@ -27,8 +28,8 @@ export class AddressConflicts {
   /** Called every few seconds with the registered nodes. Warns once if a problem persists. */
   check(nodes: readonly RegisteredNode[]): void {
     const text = this.#findConflict(nodes) ?? '';
-    if (text !== this.#last.text) this.#last = { text, checks: 0 };
-    if (++this.#last.checks === CHECKS_BEFORE_WARNING && text !== '') this.#warn(text);
+    if (text !== this.#lastConflict.text) this.#lastConflict = { text, checks: 0 };
+    if (++this.#lastConflict.checks === CHECKS_BEFORE_WARNING && text !== '') this.#warn(text);
   }
 
   #findConflict(nodes: readonly RegisteredNode[]): string | undefined {
@@ -40,8 +41,8 @@ export class AddressConflicts {
     const duplicate = others.find((node) => addressOf(node) === own);
     if (own !== undefined && duplicate !== undefined)
       return `node ${duplicate.nodeId} and this one are both registered at ${own}, so they cannot reach each other. ${advice}. If the port is mapped, set grpc.advertise`;
-    const elsewhere = others.find((node) => !isLoopback(parseAddress(addressOf(node) ?? '')?.host ?? 'localhost'));
-    if (!isLoopback(grpc.bind.host) || elsewhere === undefined) return undefined;
-    return `grpc.bind is ${formatAddress(grpc.bind)}, a loopback address that node ${elsewhere.nodeId} (${addressOf(elsewhere)}) cannot reach. Unless you use a tunnel: ${advice.replace('On', 'on')}`;
+    const remoteNode = others.find((node) => !isLoopback(parseAddress(addressOf(node) ?? '')?.host ?? 'localhost'));
+    if (!isLoopback(grpc.bind.host) || remoteNode === undefined) return undefined;
+    return `grpc.bind is ${formatAddress(grpc.bind)}, a loopback address that node ${remoteNode.nodeId} (${addressOf(remoteNode)}) cannot reach. Unless you use a tunnel: ${advice.replace('On', 'on')}`;
   }
 }

@@ -33,9 +33,9 @@ export async function applyRecovery(
   const { lost } = request;
   log.warn({ lost }, `recovering without node ${lost.join(', ')}`);
   const beforeRepair = () => assertNodesUnreachable(dataPath, request);
-  await using alone = await openStandalone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
-  const { client } = alone.meta;
-  if (alone.plan) {
+  await using standalone = await openStandalone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
+  const { client } = standalone.meta;
+  if (standalone.plan) {
     const why = `a possible loss: node ${lost.join(', ')} may have acknowledged changes that node ${survivor} lacks`;
     const loss = { kind: 'metadata', atMs: systemClock.wallTime(), why } as const;
     await client.transact({ when: [], then: [new LossStore(client, systemClock).recording(loss)] });

@@ -31,8 +31,8 @@ export async function fillDataDirectory<Result>(
   await using data = await openDataDirectory(options, { disk }).catch(ownership.cancelIfRefused);
   const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
   const metaDirectory = data.within('meta');
-  const filled = isMetadataOnly ? [metaDirectory] : [journalDirectory, metaDirectory];
-  for (const directory of filled) await assertEmpty(disk, directory);
+  const directoriesToFill = isMetadataOnly ? [metaDirectory] : [journalDirectory, metaDirectory];
+  for (const directory of directoriesToFill) await assertEmpty(disk, directory);
   await writeRequest(disk, path, 'restoring');
   let result: Result;
   try {
@@ -41,7 +41,7 @@ export async function fillDataDirectory<Result>(
   } catch (error) {
     // Ignore cleanup errors, because the original error matters more. If files remain, the next attempt reports that
     // the directory is not empty.
-    for (const directory of filled) await clear(disk, directory).catch(() => {});
+    for (const directory of directoriesToFill) await clear(disk, directory).catch(() => {});
     throw error;
   }
   if (!staysBlocked) await removeRequest(disk, path);

@@ -55,9 +55,10 @@ export async function repairWithoutLoss(error: unknown, { loaded, app, log }: Fa
 function isLossless(damage: DirectoryDamage): boolean {
   const { needsRepair, refusal, lostMessages, lostChanges, mayLackChanges, refilled } = damage;
   if (refusal !== undefined || mayLackChanges) return false;
-  return needsRepair && lostMessages.length + lostChanges + refilled.length === 0;
+  return needsRepair && lostMessages.length === 0 && lostChanges === 0 && refilled.length === 0;
 }
 
+/** Returns the codes of an error and of its chain of causes. */
 function codesOf(error: unknown): unknown[] {
   const codes: unknown[] = [];
   for (let at = error, i = 0; at instanceof Error && i < CAUSES_MAX; at = at.cause, i++)

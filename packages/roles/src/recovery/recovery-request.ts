@@ -33,6 +33,7 @@ export function requestPath(dataPath: string): string {
   return join(dataPath, FILE);
 }
 
+/** With `'restoring'`, writes the marker that blocks startup while a restore or an import is incomplete. */
 export async function writeRequest(
   disk: Disk,
   dataPath: string,
@@ -87,24 +88,25 @@ export async function removeRequest(disk: Disk, dataPath: string): Promise<void>
 export class RecoveryRequestWatch implements Disposable {
   readonly #controller = new AbortController();
   #timer: Timer | undefined;
-  #isOver = false;
+  #isDisposed = false;
 
   constructor(dataPath: string, deps: { readonly disk: Disk; readonly clock: Clock }) {
     const poll = async () => {
       const exists = await deps.disk.exists(requestPath(dataPath)).catch(() => false);
-      if (this.#isOver) return;
+      if (this.#isDisposed) return;
       if (exists) this.#controller.abort();
       else this.#timer = deps.clock.setTimer(POLL_INTERVAL_MS, () => void poll(), 'aligned');
     };
     void poll();
   }
 
+  /** Aborts once a request file exists. */
   get given(): AbortSignal {
     return this.#controller.signal;
   }
 
   [Symbol.dispose](): void {
-    this.#isOver = true;
+    this.#isDisposed = true;
     this.#timer?.cancel();
   }
 }

@@ -94,7 +94,9 @@ export async function repairDirectory(
 }
 
 interface RepairRun {
+  /** The time of the repair, as it appears in the names of backup copies. */
   readonly stamp: string;
+  /** The directory for the temporary copy of the metadata. */
   readonly copy: string;
   readonly what: 'inspect' | 'repair';
 }
@@ -111,18 +113,18 @@ class DirectoryRepair {
   }
 
   async run(): Promise<DirectoryDamage> {
-    const identity = await this.#identity();
+    const identity = await this.#findIdentityDamage();
     if (!hasMetadata(this.#config)) {
-      await using remote = await this.#remoteMetadata();
+      await using remote = await this.#connectRemoteMetadata();
       return await this.#checkJournalAndApply(identity, NO_DAMAGE, remote.client);
     }
     const repaired = await this.#repairMetadata(this.#run.copy);
-    const isNamed = !repaired.files.some((file) => file.path.endsWith('/meta.json'));
+    const isMetaJsonIntact = !repaired.files.some((file) => file.path.endsWith('/meta.json'));
     // If both identity.json and meta.json disagree with the settings, the settings are wrong and nothing is damaged.
-    if (identity?.error && !isNamed) throw identity.error;
+    if (identity?.error && !isMetaJsonIntact) throw identity.error;
     if (repaired.refusal !== undefined) return damageOf(this.#filesOf(identity, repaired), repaired, []);
-    await using alone = await openStandalone(this.#config, { directory: this.#run.copy, disk: this.#disk });
-    return await this.#checkJournalAndApply(identity, repaired, alone.meta.client);
+    await using standalone = await openStandalone(this.#config, { directory: this.#run.copy, disk: this.#disk });
+    return await this.#checkJournalAndApply(identity, repaired, standalone.meta.client);
   }
 
   /** Checks the journal against the metadata, which is now readable, and applies the repair if requested. */
@@ -131,7 +133,7 @@ class DirectoryRepair {
     repaired: RepairedMetadata,
     meta: MetaClient,
   ): Promise<DirectoryDamage> {
-    const damage = damageOf(this.#filesOf(identity, repaired), repaired, await this.#journal(meta));
+    const damage = damageOf(this.#filesOf(identity, repaired), repaired, await this.#scanJournal(meta));
     if (this.#run.what === 'repair') {
       if (repaired.files.length > 0) await this.#repairMetadata(join(this.#config.data_path, 'meta'));
       if (identity) await this.#renewIdentity(meta);
@@ -139,6 +141,7 @@ class DirectoryRepair {
     return damage;
   }
 
+  /** Lists the damaged files, with their paths in the data directory instead of those in the temporary copy. */
   #filesOf(identity: DamagedIdentity | undefined, { files }: RepairedMetadata): readonly DamagedFile[] {
     const { copy } = this.#run;
     const here = files.map(({ path, why }) => ({
@@ -149,7 +152,7 @@ class DirectoryRepair {
   }
 
   /** Returns the damage of identity.json, or undefined if the file is intact and matches the settings. */
-  async #identity(): Promise<DamagedIdentity | undefined> {
+  async #findIdentityDamage(): Promise<DamagedIdentity | undefined> {
     const { data_path: path, cluster_name: clusterName, node_id: nodeId, meta } = this.#config;
     try {
       await checkDataDirectory({ path, clusterName, nodeId, metadata: meta.backend }, this.#disk);
@@ -168,7 +171,7 @@ class DirectoryRepair {
     }
   }
 
-  async #remoteMetadata(): Promise<AsyncDisposable & { readonly client: MetaClient }> {
+  async #connectRemoteMetadata(): Promise<AsyncDisposable & { readonly client: MetaClient }> {
     const deps = { clock: systemClock, prng: createPrng(randomSeed()), logger: nullLogger };
     const client = await metaClientFor(this.#config, deps);
     return { client, [Symbol.asyncDispose]: () => client.close() };
@@ -182,7 +185,7 @@ class DirectoryRepair {
     return await repairMetadata(options, { disk: this.#disk, clock: systemClock, prng: createPrng(randomSeed()) });
   }
 
-  async #journal(meta: MetaClient): Promise<readonly DiskDamage[]> {
+  async #scanJournal(meta: MetaClient): Promise<readonly DiskDamage[]> {
     const { node_id: nodeId, cluster_name: clusterName, data_path: path, journal } = this.#config;
     const directories = journal.data_dirs.length > 0 ? journal.data_dirs : [join(path, 'journal')];
     const options = { nodeId, clusterName, directories };

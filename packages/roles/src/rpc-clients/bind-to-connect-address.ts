@@ -2,7 +2,7 @@
 
 import { type Address, formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
 
-/** Replaces a wildcard host with 127.0.0.1. */
+/** Converts a bind address to one that a local client can connect to: a wildcard host becomes 127.0.0.1. */
 export function reachable(address: Address): Address {
   return isWildcard(address.host) ? { ...address, host: '127.0.0.1' } : address;
 }

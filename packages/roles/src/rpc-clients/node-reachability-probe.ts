@@ -7,8 +7,8 @@ const RESPONSE_MS_MAX = 2_000;
 
 /** Returns the nodes whose address accepts a TCP connection. */
 export async function reachableNodes(addresses: ReadonlyMap<number, string>): Promise<ReadonlySet<number>> {
-  const request = [...addresses].map(async ([node, address]) => ((await isListening(address)) ? [node] : []));
-  return new Set((await Promise.all(request)).flat());
+  const probes = [...addresses].map(async ([node, address]) => ((await isListening(address)) ? [node] : []));
+  return new Set((await Promise.all(probes)).flat());
 }
 
 async function isListening(address: string): Promise<boolean> {

@@ -13,7 +13,10 @@ export interface WaitingNode {
   readonly steps: { note(waiting: string): void };
 }
 
-/** Retries `open` while a dependency is unavailable, until the signal aborts. `open` must be idempotent. */
+/**
+ * Retries the operation `open` while a dependency is unavailable, until the signal aborts. The operation must be
+ * idempotent. `what` names the dependency in the log, such as `the metadata`.
+ */
 export async function retryUntilReady<Result>(
   { clock, log, steps }: WaitingNode,
   what: string,

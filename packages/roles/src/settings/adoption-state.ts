@@ -16,6 +16,10 @@ interface Failure {
   readonly rulesOf?: { readonly source: SharedSource | undefined } | undefined;
 }
 
+/**
+ * `unread`: the source has not been read yet. `blocked`: the broker must not start, and `obstacle` says why. In the
+ * other phases it has usable settings, and waits for its claim, starts, or serves.
+ */
 export type AdoptionState =
   | { readonly phase: 'unread' }
   | { readonly phase: 'blocked'; readonly history: History; readonly obstacle: string }
@@ -46,6 +50,10 @@ export type AdoptionEvent =
   | { readonly kind: 'rulesAdopted'; readonly source: SharedSource | undefined }
   | { readonly kind: 'rulesRefused' };
 
+/**
+ * `giveUpClaim` stops the broker. `announceOwnSource` records that it uses its own settings. `adopt` reloads all
+ * settings of the source, and `adoptRules` only its access rules.
+ */
 export type AdoptionEffect =
   | { readonly kind: 'giveUpClaim' | 'logError'; readonly message: string }
   | { readonly kind: 'readSource' | 'announceOwnSource' }
@@ -56,7 +64,7 @@ interface Decision {
   readonly effects: readonly AdoptionEffect[];
 }
 
-type Usable = Exclude<AdoptionState, { phase: 'unread' | 'blocked' }>;
+type UsableState = Exclude<AdoptionState, { phase: 'unread' | 'blocked' }>;
 
 const next = (state: AdoptionState, ...effects: AdoptionEffect[]): Decision => ({ state, effects });
 
@@ -96,7 +104,7 @@ export function decide(state: AdoptionState, event: AdoptionEvent): Decision {
   }
 }
 
-function onSourceRead(state: Usable, wanted: WantedSource, inUse: SharedSource | undefined): Decision {
+function onSourceRead(state: UsableState, wanted: WantedSource, inUse: SharedSource | undefined): Decision {
   if ('obstacle' in wanted) return next(state, { kind: 'giveUpClaim', message: wanted.obstacle });
   const { source } = wanted;
   const isAdopted = state.failure?.rulesOf === undefined && isDeepStrictEqual(source, inUse);
@@ -113,7 +121,7 @@ function onSourceRead(state: Usable, wanted: WantedSource, inUse: SharedSource |
 }
 
 /** After a failed adoption, the broker still tries to adopt the access rules alone, because they need no local file. */
-function onAdoptionFailed(state: Usable, source: SharedSource | undefined, reason: string): Decision {
+function onAdoptionFailed(state: UsableState, source: SharedSource | undefined, reason: string): Decision {
   const message = `this broker could not adopt ${source?.name ?? 'its own file'}: ${reason}`;
   const rulesOf = state.failure?.rulesOf;
   const effects: AdoptionEffect[] = [];

@@ -21,6 +21,7 @@ export interface Difference {
   readonly keys: readonly string[];
 }
 
+/** Longer access rules are left out of a broker's record. */
 const RULES_BYTES_MAX = 256 * KiB;
 
 type Description = Pick<SettingsRecord, 'digests' | 'acl' | 'retention'>;
@@ -46,6 +47,7 @@ function describe(config: Config): Description {
 export const differingKeys = (one: BrokerView['digests'], other: BrokerView['digests']): string[] =>
   Object.keys({ ...one, ...other }).filter((key) => one[key] !== other[key]);
 
+/** Stands in for the rules of a broker that has not recorded them. */
 const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
 
 type RuleInput = NonNullable<AccessDifferences['ruleInputs']>[number];
@@ -66,13 +68,14 @@ const RULE_INPUTS: readonly (readonly [RegExp, RuleInput | undefined])[] = [
 const ruleInputOf = (key: string): RuleInput[] | RuleInput =>
   RULE_INPUTS.find(([pattern]) => pattern.test(key))?.[1] ?? [];
 
+/** Summarizes how other brokers may allow what this one denies: by their rules, or by other access settings. */
 export function accessDifferences(config: Config, differences: readonly Difference[]): AccessDifferences {
-  const ofRules = differences.filter(({ keys }) => keys.some((key) => RULE_KEYS.includes(key)));
-  const lists = new Map(ofRules.map(({ broker: { acl } }) => [JSON.stringify(acl), acl ?? ALLOW_ALL]));
-  const isOther = (key: string) =>
+  const ruleDifferences = differences.filter(({ keys }) => keys.some((key) => RULE_KEYS.includes(key)));
+  const lists = new Map(ruleDifferences.map(({ broker: { acl } }) => [JSON.stringify(acl), acl ?? ALLOW_ALL]));
+  const isOtherAccessSetting = (key: string) =>
     /^(mqtt\.(acl\.|auth\.|plugins$)|queues\..*\.consumers$)/.test(key) && !RULE_KEYS.includes(key);
-  const hasUnknownRules = ofRules.some(({ broker }) => !broker.acl);
-  const otherKeys = differences.flatMap(({ keys }) => keys.filter(isOther));
+  const hasUnknownRules = ruleDifferences.some(({ broker }) => !broker.acl);
+  const otherKeys = differences.flatMap(({ keys }) => keys.filter(isOtherAccessSetting));
   return {
     rules: [...lists.values()],
     hasOthers: hasUnknownRules || otherKeys.length > 0,
@@ -89,7 +92,7 @@ const retentionOf = ({ journal, mqtt: { limits } }: Config): Retention => ({
   sessionExpirySecondsMax: limits.session_expiry_max_seconds,
 });
 
-/** The limits for which 0 means none. */
+/** The setting behind each retention limit. For these limits, 0 means unlimited. */
 const LIMIT_KEYS = {
   messageRetentionMs: 'journal.retention',
   messageRetentionTotalBytes: 'journal.retention_total_size',
@@ -124,7 +127,10 @@ export const decidesDeletion = (key: string): boolean =>
   /^queues\..*\.consumers$/.test(key);
 
 /** Lists the nodes with their keys, such as `nodes 2, 3 in mqtt.acl.rules`. A named table is listed once. */
-export function describeByNode(keysByNode: Iterable<readonly [number, readonly string[]]>, word: string): string[] {
+export function describeByNode(
+  keysByNode: Iterable<readonly [number, readonly string[]]>,
+  preposition: string,
+): string[] {
   const nodesByKeys = new Map<string, number[]>();
   for (const [node, keys] of [...keysByNode].sort(([one], [other]) => one - other)) {
     const names = keys.map((key) => key.replace(/^((?:bridges|queues|streams|quotas)\..+)\.\w+$/, '$1'));
@@ -133,6 +139,6 @@ export function describeByNode(keysByNode: Iterable<readonly [number, readonly s
   }
   return Array.from(
     nodesByKeys,
-    ([keys, nodes]) => `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')} ${word} ${keys}`,
+    ([keys, nodes]) => `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')} ${preposition} ${keys}`,
   );
 }

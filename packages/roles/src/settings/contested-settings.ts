@@ -12,8 +12,10 @@ import type { NodeSettings } from './node-settings.js';
 type Digests = SettingsRecord['digests'];
 type OtherRecord = Pick<SettingsRecord, 'source' | 'digests' | 'deferred'>;
 
+/** Matches the keys of a bridge's routes and of a queue's consumers, and captures the name of the table. */
 const CONTESTABLE = /^(bridges\..+)\.(?:in|out)$|^(queues\..+)\.consumers$/;
 
+/** Returns the names of the bridges or queues among the tables: `cloud` for `bridges.cloud`. */
 export const namesIn = (kind: 'bridges' | 'queues', tables: readonly string[]): string[] =>
   tables.flatMap((table) => (table.startsWith(`${kind}.`) ? table.slice(kind.length + 1) : []));
 
@@ -24,7 +26,7 @@ const tablesOf = (keys: readonly string[]): string[] => [
 const differingTables = (one: Digests, other: Digests): string[] => tablesOf(differingKeys(one, other));
 
 /** Returns this broker's tables in which another broker differs. A table in which that broker defers is ignored. */
-function differingFrom(
+function tablesDifferingFrom(
   own: Digests,
   others: readonly OtherRecord[],
   { countsOmitted }: { readonly countsOmitted: boolean },
@@ -42,16 +44,19 @@ function differingFrom(
 
 /** Returns the tables for which another broker may have written other values. */
 export const contestedTables = (own: Digests, others: readonly OtherRecord[]): string[] =>
-  differingFrom(own, others, { countsOmitted: false });
+  tablesDifferingFrom(own, others, { countsOmitted: false });
 
 /**
  * Returns the tables in which this broker would have to defer. A queue also counts if another file names no consumers
  * for it.
  */
 export const deferrableTables = (own: Digests, others: readonly OtherRecord[]): string[] =>
-  differingFrom(own, others, { countsOmitted: true });
+  tablesDifferingFrom(own, others, { countsOmitted: true });
 
-/** Returns the tables in which a starting broker defers. `previous` is the record of its last run. */
+/**
+ * Returns the tables in which a starting broker defers. `previous` is the record of its last run, or `'joining'` if the
+ * broker is new to the cluster.
+ */
 export function deferredAtStart(
   own: Digests,
   others: readonly OtherRecord[],

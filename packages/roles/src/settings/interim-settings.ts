@@ -6,7 +6,10 @@ import { type Config, type LoadedConfig, otherStorages, takeSettings } from '@ro
 import { enforcedRules, type ReloadRequest, RULE_KEYS } from './node-settings.js';
 import { claimsOf, pendingAccess } from './pending-access.js';
 
-/** Takes the reloadable `keys`, except for the parts that rely on what is held back. The new rules must be valid. */
+/**
+ * Returns the running settings with the new values of `request.keys`, except for the access rules, quotas and streams
+ * that rely on a change which is not in effect yet. The new rules must be valid.
+ */
 export function interimSettings(
   running: LoadedConfig,
   request: Pick<ReloadRequest, 'loaded' | 'keys' | 'unconfirmedDefault'>,
@@ -16,15 +19,15 @@ export function interimSettings(
   const after = requested.config;
   const pending = { ...pendingAccess(before, after), default: request.unconfirmedDefault };
   const rules = interimRules(before.interimRules ?? rulesOf(before), rulesOf(after), pending);
-  const quotas = waitingQuotas(before, after);
-  const streams = waitingStreams(before, after);
-  const held = [
+  const quotas = quotasAwaitingRestart(before, after);
+  const streams = streamsAwaitingRestart(before, after);
+  const heldBackKeys = [
     ...(rules ? RULE_KEYS : []),
     ...quotas.map((name) => `quotas.${name}`),
     ...streams.map((name) => `streams.${name}`),
     ...(streams.length > 0 ? ['mqtt.topics.streams'] : []),
   ];
-  const taken = takeSettings(takeSettings(running, requested, keys), running, held);
+  const taken = takeSettings(takeSettings(running, requested, keys), running, heldBackKeys);
   const { storage } = taken.config;
   // A storage stays open until the restart, even if its last stream was removed. A storage rule without a filter
   // expresses that.
@@ -36,7 +39,8 @@ export function interimSettings(
 
 const rulesOf = ({ mqtt: { acl } }: Config) => ({ rules: acl.rules, default: acl.default });
 
-function waitingQuotas(before: Config, after: Config): string[] {
+/** Returns the quotas that count by a login claim which is available only after the restart. */
+function quotasAwaitingRestart(before: Config, after: Config): string[] {
   const supplies = ({ mqtt }: Config, per: string): boolean => {
     const { jwt, http } = claimsOf(mqtt.auth);
     return [...jwt, ...http].some((claim) => per === `claim.${claim}`);
@@ -49,7 +53,7 @@ function waitingQuotas(before: Config, after: Config): string[] {
 /**
  * Returns the streams whose change awaits a restart, because memory streams and storages are opened only at startup.
  */
-function waitingStreams(before: Config, after: Config): string[] {
+function streamsAwaitingRestart(before: Config, after: Config): string[] {
   const closed: string[] = [after.storage.type, ...otherStorages(after)].filter(
     (name) => name !== 'memory' && name !== before.storage.type && !otherStorages(before).has(name),
   );

@@ -10,9 +10,9 @@ export interface NodeSettings {
   readonly effective: LoadedConfig;
   /** As last read, including those that await a restart. Only for comparisons and reports. */
   readonly requested: LoadedConfig;
-  /** The settings of the node's own sources. */
+  /** The settings from the node's own file, environment and flags. */
   readonly own: LoadedConfig;
-  /** The shared file that `requested` has its cluster settings from. */
+  /** The shared file from which `requested` has its cluster settings: a stored revision, or another broker's file. */
   readonly source?: SharedSource | undefined;
   /** The shared file that the next reload uses. It differs from `source` until it has been adopted. */
   readonly wanted?: SharedSource | undefined;
@@ -22,7 +22,10 @@ export interface NodeSettings {
   readonly ignoredEdits?: readonly string[];
   /** The bridges for which this node lacks a secret or a file, with the reason. It keeps their queues open. */
   readonly withheldBridges?: ReadonlyMap<string, string>;
-  /** The bridges and queues in which the broker yields to the others. Undefined until it has compared them. */
+  /**
+   * The bridges and queues for which the broker leaves the values of other brokers in place (contested-settings.ts).
+   * Undefined until it has compared them.
+   */
   readonly deferred?: readonly string[];
 }
 
@@ -47,7 +50,10 @@ export interface ReloadPlan {
 
 export const RULE_KEYS: readonly string[] = ['mqtt.acl.rules', 'mqtt.acl.default'];
 
-/** The configured rules that the broker evaluates. */
+/**
+ * The configured rules that the broker evaluates. While some new access settings await a restart or a confirmation,
+ * these are the interim rules (interim-settings.ts).
+ */
 export const enforcedRules = ({ interimRules, mqtt: { acl } }: Config): NonNullable<Config['interimRules']> =>
   interimRules ?? { rules: acl.rules, default: acl.default, bounds: [] };
 

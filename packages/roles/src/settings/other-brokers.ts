@@ -13,46 +13,46 @@ export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' 
   readonly probed: string;
   /** The same under grpc.additional_secret, which the others may use during a rotation. */
   readonly probedWithAdditionalSecret?: string | undefined;
-  /** False until the broker has read its files. */
+  /** False until the broker has read the files that its `*_file` settings name. Until then they are not compared. */
   readonly hasFiles: boolean;
 }
 
 export class OtherBrokers {
-  readonly #here: number;
+  readonly #nodeId: number;
   #rows: readonly NodeRow[] = [];
   #states: ReadonlyMap<number, NodeState> = new Map();
   /** The last digests of the brokers of 0.7.0, which write no record. They still count while such a broker restarts. */
-  readonly #earlier = new Map<number, string>();
+  readonly #legacyDigests = new Map<number, string>();
 
   constructor(here: number) {
-    this.#here = here;
+    this.#nodeId = here;
   }
 
   update(rows: readonly NodeRow[], states: ReadonlyMap<number, NodeState> = new Map()): void {
     this.#rows = rows;
     this.#states = states;
     for (const [node, { settingDigests, recordsSettings }] of states)
-      if (recordsSettings) this.#earlier.delete(node);
-      else if (settingDigests !== undefined) this.#earlier.set(node, settingDigests);
-    for (const node of this.#earlier.keys()) {
+      if (recordsSettings) this.#legacyDigests.delete(node);
+      else if (settingDigests !== undefined) this.#legacyDigests.set(node, settingDigests);
+    for (const node of this.#legacyDigests.keys()) {
       const row = rows.find(({ id }) => id === node);
       // A node that has a record but sends no digests has been upgraded from 0.7.0. If it has both, it may have been
       // downgraded, and its digests take precedence over the outdated record.
       const isUpgraded =
         (row?.settings ?? row?.formerSettings) !== undefined && states.get(node)?.settingDigests === undefined;
       if (row === undefined || isUpgraded || (row.state === 'stopped' && !row.joined && !row.isInJournal))
-        this.#earlier.delete(node);
+        this.#legacyDigests.delete(node);
     }
   }
 
   get isEmpty(): boolean {
-    return this.#earlier.size === 0 && this.#rows.every(({ settings }) => settings === undefined);
+    return this.#legacyDigests.size === 0 && this.#rows.every(({ settings }) => settings === undefined);
   }
 
   /** The rows with a valid record, including that of this node. */
   get recorded(): (NodeRow & { readonly settings: SettingsRecord })[] {
     return this.#rows.flatMap(({ settings, ...row }) =>
-      settings && !this.#earlier.has(row.id) ? { ...row, settings } : [],
+      settings && !this.#legacyDigests.has(row.id) ? { ...row, settings } : [],
     );
   }
 
@@ -60,7 +60,7 @@ export class OtherBrokers {
   get hasUnrecorded(): boolean {
     return this.#rows.some(
       ({ id, state, roles, settings }) =>
-        id !== this.#here && state === 'active' && roles?.includes('broker') && !settings,
+        id !== this.#nodeId && state === 'active' && roles?.includes('broker') && !settings,
     );
   }
 
@@ -71,9 +71,12 @@ export class OtherBrokers {
       ...this.#rows.flatMap(({ id, formerSettings }) =>
         formerSettings ? [[id, formerSettings.supplies] as const] : [],
       ),
-      ...Array.from(this.#earlier, ([id, digests]) => [id, suppliedBy(Object.keys(decodeDigests(digests)))] as const),
+      ...Array.from(
+        this.#legacyDigests,
+        ([id, digests]) => [id, suppliedBy(Object.keys(decodeDigests(digests)))] as const,
+      ),
     ];
-    return new Map(all.filter(([id, supplies]) => id !== this.#here && supplies.length > 0));
+    return new Map(all.filter(([id, supplies]) => id !== this.#nodeId && supplies.length > 0));
   }
 
   /**
@@ -96,9 +99,12 @@ export class OtherBrokers {
       own.revision === undefined || (state === 'active' && (settings.revision ?? own.revision) >= own.revision);
     const compare = (broker: BrokerView, keys: string[]): Difference[] => (keys.length === 0 ? [] : [{ broker, keys }]);
     const probedKeys = (theirs: BrokerView['digests']) => {
-      const rotated = differingKeys(decodeDigests(own.probedWithAdditionalSecret ?? own.probed), theirs);
+      const differingWithAdditionalSecret = differingKeys(
+        decodeDigests(own.probedWithAdditionalSecret ?? own.probed),
+        theirs,
+      );
       return differingKeys(decodeDigests(own.probed), theirs).filter(
-        (key) => rotated.includes(key) && (own.hasFiles || !key.endsWith('_file')),
+        (key) => differingWithAdditionalSecret.includes(key) && (own.hasFiles || !key.endsWith('_file')),
       );
     };
     const recorded = this.recorded.filter(isCounted).flatMap(({ id: node, settings }) => {
@@ -108,19 +114,19 @@ export class OtherBrokers {
       );
       // Add the differences that only a probe reveals: a record has no file contents, and no listener or per-node
       // settings.
-      const theirs = node === this.#here ? undefined : this.#states.get(node)?.settingDigests;
+      const theirs = node === this.#nodeId ? undefined : this.#states.get(node)?.settingDigests;
       const probed = theirs === undefined ? [] : probedKeys(decodeDigests(theirs));
       const unrecorded = probed.filter((key) => key.endsWith('_file') || isOfNode(key));
       return compare({ node, ...settings }, [...new Set([...keys, ...unrecorded])]);
     });
-    const earlier = [...this.#earlier].flatMap(([node, probed]) => {
+    const legacy = [...this.#legacyDigests].flatMap(([node, probed]) => {
       if (this.#rows.some(({ id, lacksBrokerRole }) => id === node && lacksBrokerRole)) return [];
       const digests = decodeDigests(probed);
       return compare({ node, digests }, probedKeys(digests));
     });
-    return [...recorded, ...earlier];
+    return [...recorded, ...legacy];
   }
 }
 
-/** Brokers may differ in these settings on purpose. */
+/** Whether the setting concerns only one node, such as a listener. Brokers may differ in these on purpose. */
 export const isOfNode = (key: string): boolean => /^mqtt\.(listeners\.|limits\.max_(connections$|node_))/.test(key);

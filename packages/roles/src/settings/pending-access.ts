@@ -56,11 +56,14 @@ function ignoresNames({ mqtt: { auth, listeners } }: Config): boolean {
 }
 
 /** The settings that concern only the clients that they name. */
-const OF_SOME_USERS = ['mqtt.auth.anonymous', 'mqtt.auth.users', 'mqtt.auth.client_ids'];
+const PER_USER_SETTINGS = ['mqtt.auth.anonymous', 'mqtt.auth.users', 'mqtt.auth.client_ids'];
 
-/** Returns the users of whom a client is admitted now, and may be refused after the restart. */
+/**
+ * Returns the users whose clients are admitted now, but may be refused after the restart. The empty name stands for
+ * anonymous clients.
+ */
 function restrictedUsers(keys: readonly string[], before: Config, after: Config): PendingAccess['restricted'] {
-  if (!keys.every((key) => OF_SOME_USERS.includes(key))) return 'all';
+  if (!keys.every((key) => PER_USER_SETTINGS.includes(key))) return 'all';
   const old = before.mqtt.auth;
   const next = after.mqtt.auth;
   const users = Object.keys({ ...old.users, ...next.users }).filter((name) => old.users[name] !== next.users[name]);
@@ -76,9 +79,10 @@ function restrictedUsers(keys: readonly string[], before: Config, after: Config)
   ];
 }
 
-/** The changes after which another login may decide about a client, and those after which it may show a certificate. */
-const OF_LOGINS = /^mqtt\.(auth\.(?!anonymous|client_ids)|listeners\.[^.]+\.auth\.(?!anonymous)|plugins$)/;
-const OF_CERTIFICATES = /\.(certificate_username|psk_username|order|client_certificate|ca|psk_file|proxy_\w+)$/;
+/** The settings that can change which login method decides about a client. */
+const LOGIN_SETTINGS = /^mqtt\.(auth\.(?!anonymous|client_ids)|listeners\.[^.]+\.auth\.(?!anonymous)|plugins$)/;
+/** The settings that can change whether a client is identified by a certificate or a pre-shared key. */
+const CERTIFICATE_SETTINGS = /\.(certificate_username|psk_username|order|client_certificate|ca|psk_file|proxy_\w+)$/;
 
 /** Returns the anonymous clients that may get a name at the restart. */
 function identifiedClients(keys: readonly string[], before: Config, after: Config): Identified {
@@ -89,13 +93,13 @@ function identifiedClients(keys: readonly string[], before: Config, after: Confi
       field !== 'none' || identity !== 'none',
   );
   const clients: Identified['clients'][number][] = [];
-  if (changes(OF_LOGINS)) {
+  if (changes(LOGIN_SETTINGS)) {
     if (ignoresNames(before)) clients.push('named');
     if (ignoresNames(before) || changes(/\.(jwks_url|key_file|order)$/)) clients.push('unnamed');
     if (plugins.length > 0) clients.push('withCredentials');
   }
   // A login service can also identify a client by its id or its address.
   const asksService = auth.http.url !== undefined && changes(/\.(auth\.http\.url|order)$/);
-  if (asksService || (namesByCertificate && changes(OF_CERTIFICATES))) clients.push('all');
+  if (asksService || (namesByCertificate && changes(CERTIFICATE_SETTINGS))) clients.push('all');
   return { clients, getRules: (auth.jwt.acl_claim ?? auth.http.acl_field) !== undefined };
 }

@@ -7,6 +7,7 @@ import { isAmong, type LoadedConfig, settingKey } from '@robustmq/node-runtime';
 interface Protection {
   /** This name is stored in the metadata, so it must not change. */
   readonly name: string;
+  /** The configuration table or setting that contains the group. */
   readonly table: string;
   /** A broker that sets one of these has made its own choice, however it differs from the others. */
   readonly chosenBy: readonly string[];

@@ -29,12 +29,12 @@ interface SettingAgreementDeps {
   readonly log: Pick<Logger, 'warn'>;
 }
 
-/** Each broker instance has its own. */
+/** Tracks how the settings of one broker instance differ from those of the other brokers. */
 export class SettingAgreement {
   readonly #deps: SettingAgreementDeps;
   readonly #retentionChanges = new SerialQueue();
   #effective: EffectiveSettings;
-  #probe: SettingDigests | undefined;
+  #probeDigests: SettingDigests | undefined;
   #broker: AgreeingBroker | undefined;
   #differences: readonly Difference[] = [];
   #differsSinceMs: number | undefined;
@@ -68,8 +68,8 @@ export class SettingAgreement {
 
   /** The digests with which this node answers probes. Computed on first use, because a single node needs none. */
   get digests(): string {
-    this.#probe ??= new SettingDigests(sharedSettings(this.config), this.config.grpc.secret);
-    return this.#probe.encode(this.#broker?.files ?? []);
+    this.#probeDigests ??= new SettingDigests(sharedSettings(this.config), this.config.grpc.secret);
+    return this.#probeDigests.encode(this.#broker?.files ?? []);
   }
 
   attach(broker: AgreeingBroker): void {
@@ -80,11 +80,12 @@ export class SettingAgreement {
   /** Must be called synchronously with the change of the broker's rules. Resolves when the new retention is applied. */
   update(effective: EffectiveSettings): Promise<void> {
     this.#effective = effective;
-    this.#probe = undefined;
+    this.#probeDigests = undefined;
     this.review();
     return this.#retentionChanges.settled();
   }
 
+  /** Compares the settings again, and passes the resulting access differences and retention to the broker. */
   review(): void {
     const { others, clock, log } = this.#deps;
     const broker = this.#broker;

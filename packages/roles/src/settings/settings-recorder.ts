@@ -38,8 +38,13 @@ interface SettingsRecorderDeps {
 export class SettingsRecorder {
   readonly #deps: SettingsRecorderDeps;
   readonly #writes = new SerialQueue();
-  #queued: Promise<void> | undefined;
-  #supplied: { readonly own: LoadedConfig; readonly value: SuppliedSettings; isWritten: boolean } | undefined;
+  /** The write that has not started yet. Further calls of write() share it. */
+  #queuedWrite: Promise<void> | undefined;
+  /**
+   * The settings that brokers without a file inherit, the configuration that they come from, and whether they are
+   * stored.
+   */
+  #inheritable: { readonly own: LoadedConfig; readonly value: SuppliedSettings; isWritten: boolean } | undefined;
 
   constructor(deps: SettingsRecorderDeps) {
     this.#deps = deps;
@@ -50,30 +55,30 @@ export class SettingsRecorder {
    * because its own file has no shared settings any more.
    */
   onSuppliedAbsent(): void {
-    if (this.#supplied) this.#supplied.isWritten = false;
+    if (this.#inheritable) this.#inheritable.isWritten = false;
   }
 
   /** Writes what has changed. Never rejects, so that a node with a full disk can start. The next call repeats it. */
   write(): Promise<void> {
-    this.#queued ??= this.#writes
+    this.#queuedWrite ??= this.#writes
       .run(() => {
-        this.#queued = undefined;
+        this.#queuedWrite = undefined;
         return this.#write();
       })
       .catch((error: unknown) => this.#deps.log.debug(`the settings could not be recorded: ${errorMessage(error)}`));
-    return this.#queued;
+    return this.#queuedWrite;
   }
 
   async #write(): Promise<void> {
     const { meta, table, clock, storesData, state } = this.#deps;
     const { settings, own, restartRequired, deferred } = state();
     const { node_id: nodeId } = own.config;
-    if (this.#supplied?.own !== own) {
+    if (this.#inheritable?.own !== own) {
       const supplies = suppliedBy([...recordedSettings(own.config).keys()]);
       const value = { nodeId, supplies, text: printClusterSettings(own, NOT_INHERITED) };
-      this.#supplied = { own, value, isWritten: false };
+      this.#inheritable = { own, value, isWritten: false };
     }
-    const supplied = this.#supplied;
+    const supplied = this.#inheritable;
     const hasFile = own.hasSharedSettings === true;
     const record: SettingsRecord | undefined = settings && {
       source: settings.source,

@@ -29,6 +29,11 @@ export async function resolveSettings(own: LoadedConfig, shared: SharedSource | 
     else
       await readTlsFiles(settings, `bridges.${name}`).catch((error) => withheldBridges.set(name, errorMessage(error)));
   }
-  const ofAccess = missingSecrets.filter((key) => !key.startsWith('bridges.'));
-  return { loaded, secrets, withheldBridges, lacking: ofAccess.length > 0 ? describeMissing(ofAccess) : undefined };
+  const missingAccessSecrets = missingSecrets.filter((key) => !key.startsWith('bridges.'));
+  return {
+    loaded,
+    secrets,
+    withheldBridges,
+    lacking: missingAccessSecrets.length > 0 ? describeMissing(missingAccessSecrets) : undefined,
+  };
 }

@@ -33,10 +33,12 @@ export interface SourceInputs {
   /** The settings of the node's own sources, and those in effect. */
   readonly own: LoadedConfig;
   readonly effective: LoadedConfig;
+  /** The shared settings that the metadata holds. */
   readonly active: ActiveSettings;
   readonly others: Pick<OtherBrokers, 'supplies' | 'currentSupplies' | 'recorded'>;
 }
 
+/** Whether the node has joined its cluster, and has no record of a broker that used its own settings. */
 const isNew = ({ hasJoined, record }: SourceInputs): boolean => hasJoined && record?.source !== 'own';
 
 /** Returns the history of a broker whose process has just started. */
@@ -48,7 +50,7 @@ export const historyAtStart = (inputs: SourceInputs): History => ({
 export function chooseSource(history: History, inputs: SourceInputs): WantedSource {
   const { current } = inputs.active;
   if (current === undefined) return chooseWithoutStored(history, inputs);
-  const lack = isGuarded(history, inputs) ? lackedPlugins(inputs.effective, inputs) : undefined;
+  const lack = mustHaveProtections(history, inputs) ? lackedPlugins(inputs.effective, inputs) : undefined;
   if (lack === undefined) return { source: sourceOf(current) };
   return {
     obstacle: `this broker accepts no clients, because it has no plug-ins, while ${describe(lack)}. ${PLUGIN_ADVICE}`,
@@ -67,7 +69,7 @@ export function chooseWithoutStored(history: History, inputs: SourceInputs): Wan
     };
   }
   // A login or a plug-in that a reload has read is not in effect until the restart.
-  const lack = isGuarded(history, inputs)
+  const lack = mustHaveProtections(history, inputs)
     ? (lackedByFile(inputs.own, inputs) ?? lackedByFile(inputs.effective, inputs))
     : undefined;
   if (lack === undefined) return { source: undefined };
@@ -87,7 +89,9 @@ export function lackedWhileServing({ inherits }: History, inputs: SourceInputs):
   return lack && `this broker serves without ${what}, although ${describe(lack)}. ${adviceFor(lack)}`;
 }
 
-const isGuarded = ({ isEstablished }: History, inputs: SourceInputs): boolean => !isEstablished && isNew(inputs);
+/** Whether the broker must refuse clients while it lacks a protection (protections.ts) of another broker's file. */
+const mustHaveProtections = ({ isEstablished }: History, inputs: SourceInputs): boolean =>
+  !isEstablished && isNew(inputs);
 
 /** The protections that a broker lacks, and one of the nodes that have some of them. */
 interface Lack {

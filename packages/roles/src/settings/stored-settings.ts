@@ -18,8 +18,9 @@ const REVISIONS_PREFIX = 'settings/revisions/';
 export const REVISIONS_MAX = 20;
 
 /**
- * The value of the key that keeps brokers of 0.7.0 from starting while settings are stored. It is advice, because their
- * error quotes a value that is not JSON if it has at most 20 characters.
+ * The value of the key that keeps brokers of 0.7.0 from starting while settings are stored. The value tells the
+ * operator what to do, because the error of those brokers quotes a value that is not JSON, if it has at most 20
+ * characters.
  */
 const MARKER = 'run config release';
 
@@ -32,6 +33,7 @@ const Revision = z.object({
   secrets: z.array(z.string()),
   /** The settings in which it differs from what the brokers used before. */
   changed: z.array(z.string()),
+  /** If a rollback has created this revision, the number of the revision that it restores. */
   rollbackTo: z.int().optional(),
 });
 export type Revision = z.infer<typeof Revision>;
@@ -63,7 +65,9 @@ const decode = <Value>(schema: z.ZodType<Value>, kv: KeyValue | undefined): Valu
 const keyOf = (revision: number): string => REVISIONS_PREFIX + String(revision).padStart(10, '0');
 
 export interface ActiveSettings {
+  /** The stored revision in force. */
   readonly current: Revision | undefined;
+  /** What a broker without a file inherits if there is no such revision. */
   readonly supplied: SuppliedSettings | undefined;
 }
 
@@ -111,6 +115,7 @@ export interface StoredState {
   readonly last: number;
   /** Changes with every apply, rollback and release. */
   readonly version: string;
+  /** The raw key of `current`, which makes the change conditional on it. */
   readonly entry: KeyValue | undefined;
 }
 
@@ -142,7 +147,9 @@ export async function storeRevision(
   return succeeded ? revision : undefined;
 }
 
-/** Returns false if another change came first. Errors: MetaError. */
+/**
+ * Ends the use of stored settings (`config release`). Returns false if another change came first. Errors: MetaError.
+ */
 export async function releaseSettings(meta: MetaClient, { entry }: StoredState): Promise<boolean> {
   const then = [CURRENT_KEY, SETTINGS_MARKER_KEY].map((key) => ({ delete: { key } }));
   return (await meta.transact({ when: [unchanged(CURRENT_KEY, entry)], then })).succeeded;

@@ -24,7 +24,7 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
   const { config, directory, clock, log, steps } = node;
   const { client: meta, guard } = role;
   const id = config.node_id;
-  const open = async () => {
+  const tryAdmit = async () => {
     if (!runsRole(node, 'meta')) await checkAgainstRegisteredNodes(node, await listNodes(meta, { signal }));
     const raftIds = await raftIdsOf(node, role);
     const restore = await assertSameCluster(node, meta, raftIds);
@@ -41,7 +41,7 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
     await storeClusterId(node, meta);
     guard?.admit(restore);
   };
-  await retryUntilReady(node, 'the metadata', { signal, open });
+  await retryUntilReady(node, 'the metadata', { signal, open: tryAdmit });
 }
 
 async function raftIdsOf({ config }: Node, { guard }: MetaRole): Promise<RaftIds> {

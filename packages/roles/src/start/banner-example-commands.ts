@@ -29,8 +29,8 @@ export async function exampleCommands(
   const address = listener && parseAddress(node.addresses.get(addressKeyOf(listener)) ?? '');
   if (!address || acl.default === 'deny' || acl.rules.length > 0 || acl.http.url !== undefined) return [];
   if (await new AccessStore(meta).hasRules()) return [];
-  const isHere = isWildcard(address.host) || isLoopback(address.host);
-  const needsUser = anonymous === 'nowhere' || (anonymous === 'loopback' && !isHere);
+  const acceptsLoopback = isWildcard(address.host) || isLoopback(address.host);
+  const needsUser = anonymous === 'nowhere' || (anonymous === 'loopback' && !acceptsLoopback);
   if (needsUser && !order.includes('password')) return [];
   const flags = flagsOf(address, needsUser);
   const [subscribe, publish] = hasMosquitto ? ['mosquitto_sub', 'mosquitto_pub'] : ['npx mqtt sub', 'npx mqtt pub'];
@@ -42,9 +42,9 @@ export async function exampleCommands(
 
 /** Both clients accept the same flags, and default to localhost:1883. */
 function flagsOf({ host, port }: Address, needsUser: boolean): string {
-  const isUsual = isWildcard(host) || host === '127.0.0.1' || host === 'localhost';
+  const isDefaultHost = isWildcard(host) || host === '127.0.0.1' || host === 'localhost';
   return [
-    isUsual ? '' : ` -h ${host}`,
+    isDefaultHost ? '' : ` -h ${host}`,
     port === 1883 ? '' : ` -p ${port}`,
     needsUser ? ' -u NAME -P PASSWORD' : '',
   ].join('');

@@ -1,4 +1,4 @@
-// Opens the queues of a node's bridges, and closes the queues of bridges that no node has.
+// Opens the queues of a node's bridges, and closes the queues of bridges that are not configured on any node.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
@@ -36,7 +36,7 @@ export async function openQueues(
     node.log.debug(`the bridge queues are opened without their lock: ${errorMessage(error)}`);
     return undefined;
   });
-  return await prepare(node, { configured, removed: [] }, deps);
+  return await applyQueueChanges(node, { configured, removed: [] }, deps);
 }
 
 /**
@@ -58,7 +58,7 @@ export async function closeUnusedQueues(
   await using _lock = await lock(node, deps);
   const existing = await queueNames(deps);
   const removed = await unusedAmong(names.filter((name) => existing.includes(name)));
-  if (removed.length > 0) await prepare(node, { configured: {}, removed }, deps);
+  if (removed.length > 0) await applyQueueChanges(node, { configured: {}, removed }, deps);
 }
 
 /** Errors: MetaError. */
@@ -72,7 +72,7 @@ async function lock({ clock }: BridgeNode, { broker, meta }: BridgeQueueDeps): P
   return broker.cluster && (await new BridgeMetadataStore(meta).lock(clock));
 }
 
-async function prepare(
+async function applyQueueChanges(
   { clock, log }: BridgeNode,
   changes: { readonly configured: Config['bridges']; readonly removed: readonly string[] },
   { broker, meta, prng }: BridgeQueueDeps,

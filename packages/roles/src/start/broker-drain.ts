@@ -22,7 +22,7 @@ export class BrokerDrain implements AsyncDisposable {
   readonly #node: Pick<Node, 'config' | 'context' | 'clock' | 'log' | 'health'>;
   readonly #broker: RunningBroker;
   /** Stops the peer check, which runs only while this broker is drained. */
-  #drained = new AbortController();
+  #peerCheck = new AbortController();
   #isDrained = false;
 
   constructor(node: Pick<Node, 'config' | 'context' | 'clock' | 'log' | 'health'>, broker: RunningBroker) {
@@ -51,9 +51,9 @@ export class BrokerDrain implements AsyncDisposable {
     if (order.kind === 'drain') {
       health.standBy(`drained: other nodes serve its clients until \`nodes resume ${config.node_id}\``);
       this.#isDrained = true;
-      this.#drained.abort();
-      this.#drained = new AbortController();
-      void this.#serveWhenNeeded(this.#drained.signal);
+      this.#peerCheck.abort();
+      this.#peerCheck = new AbortController();
+      void this.#serveWhenNeeded(this.#peerCheck.signal);
     }
     const done = order.kind === 'drain' ? this.#broker.drain(times) : this.#broker.rebalance(order.count, times);
     done.catch((error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`));
@@ -61,7 +61,7 @@ export class BrokerDrain implements AsyncDisposable {
 
   async #serve(): Promise<void> {
     await this.#broker.serve();
-    this.#drained.abort();
+    this.#peerCheck.abort();
     this.#isDrained = false;
     this.#node.health.standBy(undefined);
   }
@@ -69,12 +69,12 @@ export class BrokerDrain implements AsyncDisposable {
   /** Ends the drain if no peer accepts clients any more. */
   async #serveWhenNeeded(signal: AbortSignal): Promise<void> {
     const { config, clock, log } = this.#node;
-    for (let alone = 0; ; ) {
+    for (let checksWithoutPeer = 0; ; ) {
       await pause(clock, CHECK_INTERVAL_MS, signal);
       if (signal.aborted) return;
-      alone = this.#broker.hasAvailablePeer ? 0 : alone + 1;
-      if (alone < CHECKS_WITHOUT_PEER) continue;
-      alone = 0;
+      checksWithoutPeer = this.#broker.hasAvailablePeer ? 0 : checksWithoutPeer + 1;
+      if (checksWithoutPeer < CHECKS_WITHOUT_PEER) continue;
+      checksWithoutPeer = 0;
       try {
         await this.#serve();
         const again = `\`nodes drain ${config.node_id}\``;
@@ -86,7 +86,7 @@ export class BrokerDrain implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#drained.abort();
+    this.#peerCheck.abort();
     const { stopSignal, shutdownRequested } = this.#node.context;
     if (stopSignal.aborted && (await shutdownRequested()).kind === 'signal') await this.#drainWithinDeadline();
     await this.#broker.close();
@@ -96,12 +96,15 @@ export class BrokerDrain implements AsyncDisposable {
     const { config, clock, log } = this.#node;
     const { drain_delay_seconds: delay, drain_seconds: drainSeconds, redirect } = config.mqtt.cluster;
     const allowedMs = config.shutdown.deadline_ms * DRAIN_FRACTION;
-    const part = Math.min(1, allowedMs / ((delay + drainSeconds) * 1000));
+    // Shortens both the delay and the drain if together they exceed the time allowed.
+    const scale = Math.min(1, allowedMs / ((delay + drainSeconds) * 1000));
     const { connectionCount: clients, hasAvailablePeer } = this.#broker;
     if (clients > 0 && hasAvailablePeer) log.info({ part: 'broker', clients }, 'the clients were moved to other nodes');
-    const times = { delayMs: delay * 1000 * part, durationMs: drainSeconds * 1000 * part };
-    const isEmpty = new AbortController();
-    const drainResult = this.#broker.drain({ ...times, serverReference: redirect }).finally(() => isEmpty.abort());
-    await Promise.race([drainResult, pause(clock, allowedMs, isEmpty.signal)]);
+    const times = { delayMs: delay * 1000 * scale, durationMs: drainSeconds * 1000 * scale };
+    const drainFinished = new AbortController();
+    const drainResult = this.#broker
+      .drain({ ...times, serverReference: redirect })
+      .finally(() => drainFinished.abort());
+    await Promise.race([drainResult, pause(clock, allowedMs, drainFinished.signal)]);
   }
 }

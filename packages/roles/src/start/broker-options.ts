@@ -37,7 +37,10 @@ export function brokerOptions(node: Pick<Node, 'app' | 'config' | 'loaded'>, has
   };
 }
 
-/** Renames the storage of storage.type to `default`, which is the broker's name for it. */
+/**
+ * Returns the storage rules that have a topic filter (`STORAGE FILTER`). The storage of storage.type is renamed to
+ * `default`, which is the broker's name for it.
+ */
 function rulesOf({ storage: { type, rules } }: Config): string[] {
   return rules.filter((rule) => rule.includes(' ')).map((rule) => rule.replace(new RegExp(`^${type} `), 'default '));
 }

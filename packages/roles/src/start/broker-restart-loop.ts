@@ -138,8 +138,8 @@ async function startInstance(
   onClaimed();
   const { lost } = claim;
   // A restore invalidates everything that the broker has read from the metadata, including revisions.
-  const restored = meta.nextRestore?.();
-  restored?.addEventListener('abort', () => claim.lose(restored.reason), { signal: lost });
+  const nextRestore = meta.nextRestore?.();
+  nextRestore?.addEventListener('abort', () => claim.lose(nextRestore.reason), { signal: lost });
   const epoch = claim.join ? undefined : claim.epoch;
   try {
     // A single node uses its journal directly; in a cluster a client finds each shard's writer.
@@ -168,6 +168,7 @@ export function wasReplaced(error: unknown): boolean {
   return fencedBy(error) !== undefined;
 }
 
+/** Returns the store that has rejected a write because of a higher epoch, if that is among the error's causes. */
 function fencedBy(error: unknown): 'metadata' | 'storage' | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (cause instanceof MetaError && cause.code === 'FENCED') return 'metadata';

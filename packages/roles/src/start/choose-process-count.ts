@@ -30,7 +30,10 @@ export const thisMachine = (): Machine => ({
 export interface ProcessPlan {
   /** The process count, including the main process. */
   readonly processes: number;
-  /** Whether the main process also accepts connections. */
+  /**
+   * The job of the main process: with `listens` it also accepts connections, and with `serves only` it leaves that to
+   * the listener processes.
+   */
   readonly here: 'listens' | 'serves only';
   /** The reason why `auto` resolved to one process. */
   readonly why?: string;
@@ -38,7 +41,7 @@ export interface ProcessPlan {
 
 /** Errors: CONFIG_INVALID if several processes are requested but cannot share a port. */
 export function processCount(request: number | 'auto', machine: Machine): ProcessPlan {
-  const obstacle = request === 1 ? undefined : obstacleOn(machine);
+  const obstacle = request === 1 ? undefined : whyNoPortSharing(machine);
   if (obstacle === undefined) return planOf(request === 'auto' ? Math.min(machine.cores, AUTO_MAX) : request);
   if (request === 'auto') return { ...planOf(1), why: `mqtt.processes = "auto" is 1 here: ${obstacle}` };
   throw new RuntimeError('CONFIG_INVALID', `mqtt.processes is ${request}, but only 1 is possible here: ${obstacle}`);
@@ -52,11 +55,11 @@ const planOf = (processes: number): ProcessPlan => ({
 /** Returns advice for a single-process server with a saturated core, or undefined if more processes cannot help. */
 export function adviceFor(machine: Machine): string | undefined {
   if (machine.cores === 1 || machine.platform !== 'linux') return undefined;
-  const needed = obstacleOn(machine) === undefined ? '' : ` and Node ${NODE_MIN.join('.')} or newer`;
+  const needed = whyNoPortSharing(machine) === undefined ? '' : ` and Node ${NODE_MIN.join('.')} or newer`;
   return `this server uses one of ${machine.cores} cores, and that core is saturated: with mqtt.processes = "auto"${needed} it uses all cores`;
 }
 
-function obstacleOn({ platform, version }: Machine): string | undefined {
+function whyNoPortSharing({ platform, version }: Machine): string | undefined {
   if (platform !== 'linux') return `sharing a port between processes requires Linux, but this is ${platform}`;
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const [majorMin, minorMin] = NODE_MIN;

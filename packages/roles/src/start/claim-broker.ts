@@ -41,8 +41,8 @@ export async function claimBroker(
   const liveness = new PeerLiveness({ credentials: tls?.client, clock });
   try {
     const open = () => allowsManyBrokers(node, meta.client);
-    const isShared = await retryUntilReady(node, 'the metadata', { signal, open });
-    const join = isShared ? await ClusterJoin.open(node, meta.client, brokerStreams) : undefined;
+    const allowsPeers = await retryUntilReady(node, 'the metadata', { signal, open });
+    const join = allowsPeers ? await ClusterJoin.open(node, meta.client, brokerStreams) : undefined;
     const deps = {
       meta: meta.client,
       sessions: meta.clientOf('mqtt'),
@@ -66,6 +66,6 @@ export async function claimBroker(
  * harmless, because the lease expires by itself.
  */
 async function revokeLeaseOfDeadNode(meta: MetaClient, node: number): Promise<void> {
-  const alive = await meta.get(JOURNAL_KEYS.liveNode(node)).catch(() => undefined);
-  if (alive?.lease !== undefined) await meta.revokeLease(alive.lease).catch(() => {});
+  const livenessKey = await meta.get(JOURNAL_KEYS.liveNode(node)).catch(() => undefined);
+  if (livenessKey?.lease !== undefined) await meta.revokeLease(livenessKey.lease).catch(() => {});
 }

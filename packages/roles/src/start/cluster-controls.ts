@@ -14,6 +14,7 @@ export function addClusterControls(node: Node, instance: BrokerInstance, broker:
     const { nodes = [], silent = [] } = broker.cluster ?? {};
     return silent.length < nodes.length - 1;
   });
+  // Likewise, stay ready despite these checks if no peer is healthy, because clients have no better broker.
   checks.spare(IMPAIRING_CHECKS, () => !broker.hasHealthyPeer);
   checks.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
   const drain = new BrokerDrain(node, broker);

@@ -41,11 +41,12 @@ export async function assertSameCluster(
 }
 
 export class ClusterGuard implements ClusterPin {
+  /** The id of the Raft cluster to which the metadata clients are pinned. */
   clusterId: string | undefined;
   readonly #node: Node;
   readonly #onRefused: () => void;
   /** The cluster's restore record at the admission. */
-  #admitted: RestoreRecord | undefined;
+  #restoreAtAdmission: RestoreRecord | undefined;
   #members: KnownMembers | undefined;
   #isChecking = false;
 
@@ -56,7 +57,7 @@ export class ClusterGuard implements ClusterPin {
   }
 
   admit(restore: RestoreRecord): void {
-    this.#admitted = restore;
+    this.#restoreAtAdmission = restore;
     void this.#persistMembers();
   }
 
@@ -68,14 +69,17 @@ export class ClusterGuard implements ClusterPin {
   onOtherCluster(address: string, clusterId: string): void {
     if (this.#isChecking || this.#node.context.stopSignal.aborted) return;
     this.#isChecking = true;
-    void this.#follow(address, clusterId)
+    void this.#switchIfRecovered(address, clusterId)
       .catch((error: unknown) => this.#onFailure(error))
       .finally(() => {
         this.#isChecking = false;
       });
   }
 
-  async #follow(address: string, clusterId: string): Promise<void> {
+  /**
+   * Pins the clients to the new id if it belongs to this node's cluster after a recovery. Errors: DATA_PATH_MISMATCH.
+   */
+  async #switchIfRecovered(address: string, clusterId: string): Promise<void> {
     const { config, clock, log, tls } = this.#node;
     const access = peerAccess(config, tls);
     // Ignore the other cluster if this node's own still has a quorum. The address may simply have been reused.
@@ -90,7 +94,7 @@ export class ClusterGuard implements ClusterPin {
     const pin = { clusterId, onOtherCluster: () => {} };
     await using meta = connectMeta({ endpoints: [address], ...access }, { clock, pin });
     const restore = await assertSameCluster(this.#node, meta, { known: this.clusterId, current: clusterId });
-    if (this.#admitted !== undefined && restore.firstOffset !== this.#admitted.firstOffset)
+    if (this.#restoreAtAdmission !== undefined && restore.firstOffset !== this.#restoreAtAdmission.firstOffset)
       throw new RuntimeError(
         'DATA_PATH_MISMATCH',
         `the metadata at ${address} was restored from a snapshot, and lacks what this node has written since; its data directory is intact. Start this node again`,
@@ -111,7 +115,7 @@ export class ClusterGuard implements ClusterPin {
   async #persistMembers(): Promise<void> {
     const { disk, config, log } = this.#node;
     const members = this.#members;
-    if (members === undefined || this.#admitted === undefined) return;
+    if (members === undefined || this.#restoreAtAdmission === undefined) return;
     const { addresses } = members;
     try {
       await writeKnownMembers(disk, config.data_path, members);

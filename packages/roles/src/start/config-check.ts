@@ -66,8 +66,8 @@ export async function checkConfig(
     }
   }
   for (const warning of stored.warnings ?? []) print(`warning: ${warning}`);
-  const unreached = explainUnreachable(config);
-  if (unreached !== undefined) print(`warning: ${unreached}`);
+  const loopbackWarning = explainUnreachable(config);
+  if (loopbackWarning !== undefined) print(`warning: ${loopbackWarning}`);
   const onTlsProblem = (problem: string): void => {
     if (toleratesTlsProblems) print(`warning: ${problem}`);
     else if (!problems.includes(problem)) problems.push(problem); // listeners often share their files
@@ -114,10 +114,10 @@ export async function checkConfig(
     for (const warning of [...warnings, overrideWarning(loaded, stored.config), ...(await storedRuleWarnings(stored))])
       if (warning !== undefined) print(`warning: ${warning}`);
   }
-  const [only] = problems;
-  if (only === undefined) return;
+  const [firstProblem] = problems;
+  if (firstProblem === undefined) return;
   const all = `${problems.length} errors:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
-  throw new RuntimeError('CONFIG_INVALID', problems.length === 1 ? only : all);
+  throw new RuntimeError('CONFIG_INVALID', problems.length === 1 ? firstProblem : all);
 }
 
 /** Returns the errors in the rules, filters, routes and files that only a broker reads. */

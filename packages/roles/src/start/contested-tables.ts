@@ -14,7 +14,10 @@ import {
 import type { OtherBrokers } from '../settings/other-brokers.js';
 import type { EffectiveSettings } from '../settings/setting-agreement.js';
 
-/** Writes the broker's values for the `settled` tables, and leaves those of the `contested` ones. */
+/**
+ * Writes this broker's values for the `settled` tables, in which the brokers agree again. Keeps the stored values of
+ * the `contested` ones, in which they still differ.
+ */
 export type Settle = (tables: Readonly<Record<'settled' | 'contested', readonly string[]>>) => Promise<void>;
 
 type HostNode = Pick<Node, 'config' | 'directory' | 'log' | 'reloader' | 'settings'>;
@@ -27,7 +30,7 @@ export class ContestedTables {
   readonly #others: OtherBrokers;
   #contested: readonly string[] = [];
   /** The tables whose difference has ended, and whose values are not written yet. */
-  readonly #settled = new Set<string>();
+  readonly #toRewrite = new Set<string>();
   #isWriting = false;
 
   constructor(node: HostNode, others: OtherBrokers) {
@@ -41,7 +44,7 @@ export class ContestedTables {
     if (settings.deferred !== undefined) return;
     // Without a record, the broker is new only if its directory is from 0.8.0 or later, because 0.7.0 wrote no records.
     const past = previous ?? (directory.inheritsSettings ? 'joining' : undefined);
-    reloader.defer(past ? deferredAtStart(digestsOf(own), this.#records, past) : []);
+    reloader.defer(past ? deferredAtStart(digestsOf(own), this.#otherRecords, past) : []);
   }
 
   beforeReload(before: EffectiveSettings, after: EffectiveSettings): void {
@@ -50,22 +53,22 @@ export class ContestedTables {
 
   /** `settle` is given while the broker serves. A write that fails is repeated by the next review. */
   review(own: EffectiveSettings, settle: Settle | undefined): void {
-    const records = this.#records;
+    const records = this.#otherRecords;
     const before = [...this.#contested, ...this.#deferred];
-    if (records.length + before.length + this.#settled.size === 0) return;
+    if (records.length + before.length + this.#toRewrite.size === 0) return;
     const deferrable = this.#deferred.length === 0 ? [] : deferrableTables(digestsOf(own), records);
     this.#node.reloader.defer(this.#deferred.filter((table) => deferrable.includes(table)));
     this.#contested = [...contestedTables(digestsOf(own), records), ...this.#deferred];
-    for (const table of before) this.#settled.add(table);
-    for (const table of this.#contested) this.#settled.delete(table);
-    if (settle && this.#settled.size > 0 && !this.#isWriting) void this.#write(settle);
+    for (const table of before) this.#toRewrite.add(table);
+    for (const table of this.#contested) this.#toRewrite.delete(table);
+    if (settle && this.#toRewrite.size > 0 && !this.#isWriting) void this.#write(settle);
   }
 
   get #deferred(): readonly string[] {
     return this.#node.settings.deferred ?? [];
   }
 
-  get #records(): SettingsRecord[] {
+  get #otherRecords(): SettingsRecord[] {
     return this.#others.recorded.flatMap(({ id, settings }) => (id === this.#node.config.node_id ? [] : settings));
   }
 
@@ -73,9 +76,9 @@ export class ContestedTables {
     this.#isWriting = true;
     try {
       await this.#node.reloader.exclusive(async () => {
-        const settled = [...this.#settled];
+        const settled = [...this.#toRewrite];
         await settle({ settled, contested: this.#contested });
-        for (const table of settled) this.#settled.delete(table);
+        for (const table of settled) this.#toRewrite.delete(table);
       });
     } catch (error) {
       this.#node.log.debug(`the routes and consumers were not restored, which is retried: ${errorMessage(error)}`);

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 const SAMPLE_INTERVAL_MS = 10_000;
 /** The number of consecutive busy samples that distinguishes sustained load from a burst. */
 const BUSY_SAMPLES = 6;
-const BUSY_SHARE = 0.9;
+const BUSY_CPU_FRACTION = 0.9;
 
 export interface CpuSaturationDeps {
   readonly clock: Clock;
@@ -21,7 +21,7 @@ export function watchCpuSaturation({ clock, cpuMs, onBusy }: CpuSaturationDeps, 
   const poll = (): void => {
     if (signal.aborted) return;
     const now = { cpuMs: cpuMs(), atMs: clock.now() };
-    const isBusy = now.cpuMs - before.cpuMs >= BUSY_SHARE * (now.atMs - before.atMs);
+    const isBusy = now.cpuMs - before.cpuMs >= BUSY_CPU_FRACTION * (now.atMs - before.atMs);
     before = now;
     busySamples = isBusy ? busySamples + 1 : 0;
     if (busySamples === BUSY_SAMPLES) onBusy();

@@ -20,7 +20,9 @@ const LOSS_DESCRIPTION = 'changes to users, access rules, bans, sessions and sub
 interface MarkerState {
   /** The revision of the whole store. */
   readonly revision: number;
+  /** How often the marker key has been written. */
   readonly version: number;
+  /** The revision of the marker key's last write. */
   readonly modRevision: number;
 }
 
@@ -34,9 +36,10 @@ export class EtcdRestoreDetector {
   readonly #deps: EtcdRestoreDetectorDeps;
   readonly #rounds: PeriodicTask;
   readonly #closing = new AbortController();
-  #next = new AbortController();
-  #seen = { revision: 0, version: 0 };
-  #markedMs = Number.NEGATIVE_INFINITY;
+  #nextRestore = new AbortController();
+  #lastSeen = { revision: 0, version: 0 };
+  #markerWrittenMs = Number.NEGATIVE_INFINITY;
+  /** Set from the detection of a restore until the loss is recorded in the metadata. */
   #isLossUnrecorded = false;
 
   constructor(deps: EtcdRestoreDetectorDeps) {
@@ -47,7 +50,7 @@ export class EtcdRestoreDetector {
 
   /** Aborts at the next restore, with a MetaError FUTURE_REVISION. */
   get next(): AbortSignal {
-    return this.#next.signal;
+    return this.#nextRestore.signal;
   }
 
   async close(): Promise<void> {
@@ -70,7 +73,7 @@ export class EtcdRestoreDetector {
   async #check(): Promise<void> {
     const { meta, clock, logger } = this.#deps;
     const { signal } = this.#closing;
-    const before = this.#seen;
+    const before = this.#lastSeen;
     const isEarlier = (state: MarkerState) => state.revision < before.revision || state.version < before.version;
     let state = await this.#read();
     if (isEarlier(state)) {
@@ -80,13 +83,13 @@ export class EtcdRestoreDetector {
       state = await this.#read();
     }
     const { revision, version, modRevision } = state;
-    this.#seen = { revision, version };
+    this.#lastSeen = { revision, version };
     if (isEarlier(state)) {
       const text = `etcd was restored to an earlier state: ${LOSS_DESCRIPTION}`;
       logger.error({ revision, revisionBefore: before.revision }, text);
       this.#isLossUnrecorded = true;
-      const restored = this.#next;
-      this.#next = new AbortController();
+      const restored = this.#nextRestore;
+      this.#nextRestore = new AbortController();
       restored.abort(new MetaError('FUTURE_REVISION', text));
     }
     if (this.#isLossUnrecorded) {
@@ -97,10 +100,10 @@ export class EtcdRestoreDetector {
       } as const;
       await meta.transact({ when: [], then: [new LossStore(meta, clock).recording(loss)] }, { signal });
       this.#isLossUnrecorded = false;
-    } else if (revision > modRevision && clock.now() - this.#markedMs >= MARK_EVERY_MS) {
-      this.#markedMs = clock.now();
+    } else if (revision > modRevision && clock.now() - this.#markerWrittenMs >= MARK_EVERY_MS) {
+      this.#markerWrittenMs = clock.now();
       const written = await meta.put(MARKER_KEY, Buffer.alloc(0), { signal });
-      this.#seen = { revision: written.revision, version: version + 1 };
+      this.#lastSeen = { revision: written.revision, version: version + 1 };
     }
   }
 }

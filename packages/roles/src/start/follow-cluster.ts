@@ -69,18 +69,19 @@ export function followCluster(
   const updateExpected = background('recording the unreachable nodes', () => expected.update(table.rows));
   const markFormer = background('marking the former brokers', () => markFormerBrokers(meta, table.rows));
   const storeAlarm = background('storing the memory alarm', () => alarms.store());
-  const exclude = background('excluding removed members', async () => {
+  const excludeRemovedMembers = background('excluding removed members', async () => {
     if (!table.isLoaded) return;
     const { rows } = table;
     const removed = status.removedMembers();
     await formerVoters.update(rows, removed);
     await cleanup.excludeFromJournal(formerVoters.departed(rows, removed));
   });
-  let confirmed = table.rows;
+  let confirmedRows = table.rows;
   const cleanUp = background('the cleanup of departed nodes', async () => {
     const { rows } = table;
-    if (rows !== confirmed) await confirmMembership();
-    confirmed = rows;
+    if (rows !== confirmedRows) await confirmMembership();
+    confirmedRows = rows;
+    // Only the active node with the lowest id cleans up.
     if (activeIds(rows)[0] === config.node_id) await cleanup.run(rows);
   });
 
@@ -95,7 +96,7 @@ export function followCluster(
     for (let ticks = 1; !signal.aborted; ticks++) {
       alarms.update(table.rows);
       storeAlarm();
-      if (runsRole(node, 'journal')) exclude();
+      if (runsRole(node, 'journal')) excludeRemovedMembers();
       if (ticks % TICKS_PER_REVIEW === 0) {
         updateExpected();
         markFormer();
@@ -164,6 +165,7 @@ function monitorHealth(
   const { app, config, clock, log, health, tls } = node;
   const members = () => status.members();
   const access = { secret: config.grpc.secret, credentials: tls?.client };
+  // The absent nodes that respond, but with another secret or certificate.
   let mismatched: readonly number[] = [];
   const peers: PeerMonitor = new PeerMonitor({
     nodeId: config.node_id,

@@ -9,9 +9,10 @@ export const FULL_DISK_POLL_MS = 5_000;
 export class FullDiskReport {
   readonly #node: Node;
   readonly #isFull: () => boolean;
+  /** Describes the largest and the oldest backlog. Empty while the storage has space. */
   #text = '';
   #isLogged = false;
-  #nextMs = Number.NEGATIVE_INFINITY;
+  #nextRefreshMs = Number.NEGATIVE_INFINITY;
 
   constructor(node: Node, isFull: () => boolean) {
     this.#node = node;
@@ -24,8 +25,8 @@ export class FullDiskReport {
     if (!this.#isFull()) {
       this.#text = '';
       this.#isLogged = false;
-    } else if (clock.now() >= this.#nextMs) {
-      this.#nextMs = clock.now() + FULL_DISK_POLL_MS;
+    } else if (clock.now() >= this.#nextRefreshMs) {
+      this.#nextRefreshMs = clock.now() + FULL_DISK_POLL_MS;
       void reportBacklogs(this.#node, FULL_DISK_POLL_MS).then(({ items }) => {
         this.#text = describeBacklogs(items)
           .map(({ text, command }) => `${text} \`${command}\``)

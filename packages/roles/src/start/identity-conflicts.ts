@@ -19,6 +19,7 @@ export async function assertNotCopiedDirectory(node: Node, grpc: string | undefi
   if (grpc !== undefined && (await findDirectory(node, grpc)) === 'in use') throw copiedDirectory(node, grpc);
 }
 
+/** Asks the process at the address `grpc` whether it uses a data directory with the same id as this node's. */
 async function findDirectory(
   { directory, clock, tls, processId }: Node,
   grpc: string,

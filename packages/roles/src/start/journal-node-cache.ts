@@ -11,37 +11,37 @@ const CACHE_MS = 250;
  * `registered` selects nodes with the journal role. A dead node stays registered for up to 10 s. `alive` also requires
  * the journal's liveness key. That key expires after 3 s, and its expiry triggers failover.
  */
-type Wanted = 'registered' | 'alive';
+type NodeFilter = 'registered' | 'alive';
 
 export class JournalNodeCache {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
-  readonly #wanted: Wanted;
+  readonly #filter: NodeFilter;
   readonly #table: NodeTable | undefined;
-  #finding: Promise<readonly JournalNode[]> | undefined;
-  #foundMs = Number.NEGATIVE_INFINITY;
+  #cachedLookup: Promise<readonly JournalNode[]> | undefined;
+  #lookupStartedMs = Number.NEGATIVE_INFINITY;
 
   /** With a `table`, only the liveness keys are read, because an idle broker looks for the live nodes every second. */
-  constructor(meta: MetaClient, clock: Clock, wanted: Wanted = 'registered', table?: NodeTable) {
+  constructor(meta: MetaClient, clock: Clock, wanted: NodeFilter = 'registered', table?: NodeTable) {
     this.#table = table;
     this.#meta = meta;
     this.#clock = clock;
-    this.#wanted = wanted;
+    this.#filter = wanted;
   }
 
   find(): Promise<readonly JournalNode[]> {
     const now = this.#clock.now();
-    if (this.#finding && now - this.#foundMs < CACHE_MS) return this.#finding;
-    this.#foundMs = now;
-    this.#finding = this.#find().catch((error: unknown) => {
-      this.#finding = undefined;
+    if (this.#cachedLookup && now - this.#lookupStartedMs < CACHE_MS) return this.#cachedLookup;
+    this.#lookupStartedMs = now;
+    this.#cachedLookup = this.#find().catch((error: unknown) => {
+      this.#cachedLookup = undefined;
       throw error;
     });
-    return this.#finding;
+    return this.#cachedLookup;
   }
 
   async #find(): Promise<readonly JournalNode[]> {
-    const { kvs = [] } = this.#wanted === 'alive' ? await this.#meta.range({ prefix: JOURNAL_KEYS.live }) : {};
+    const { kvs = [] } = this.#filter === 'alive' ? await this.#meta.range({ prefix: JOURNAL_KEYS.live }) : {};
     const live = new Set(kvs.map(({ key }) => key));
     const nodes = this.#registrationsOf(live) ?? (await listNodes(this.#meta));
     const found = nodes.flatMap(({ nodeId: node, roles, addresses: { grpc: address } }) =>
@@ -51,8 +51,9 @@ export class JournalNodeCache {
     if (live.size === 0) return found;
     // A journal that started as a single node writes no liveness key even after other journal nodes have joined. It is
     // alive nevertheless, because its node is the only metadata node, which has just responded.
-    const [first, second] = nodes.filter(({ roles }) => roles.includes('meta'));
-    if (first && !second) live.add(JOURNAL_KEYS.liveNode(first.nodeId));
+    const metaNodes = nodes.filter(({ roles }) => roles.includes('meta'));
+    const onlyMetaNode = metaNodes.length === 1 ? metaNodes[0] : undefined;
+    if (onlyMetaNode) live.add(JOURNAL_KEYS.liveNode(onlyMetaNode.nodeId));
     return found.filter(({ node }) => live.has(JOURNAL_KEYS.liveNode(node)));
   }
 

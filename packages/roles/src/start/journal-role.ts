@@ -87,15 +87,15 @@ export async function startJournalRole(
   // Replicated shards need the replica transport regardless of the current settings. A recovered cluster has such
   // shards too.
   const { replicationFactor: clusterFactor } = await readReplicationPolicy(meta.client);
-  const hasShared =
+  const hasReplicatedShards =
     clusterFactor !== undefined ||
     (await highestReplicationFactor(meta.client)) > 1 ||
     (await isRecovered(meta.client));
   // A former member lists one peer, but still shares the journal with it.
   const { kvs: journalNodes } = await meta.client.range({ prefix: JOURNAL_KEYS.nodes });
   const hasPeers = journalNodes.some(({ key }) => key !== JOURNAL_KEYS.node(config.node_id));
-  const alone = isStandalone(node) && !hasShared && !hasPeers;
-  const transport = alone ? undefined : replicaTransport(node, meta.client, rpc);
+  const runsStandalone = isStandalone(node) && !hasReplicatedShards && !hasPeers;
+  const transport = runsStandalone ? undefined : replicaTransport(node, meta.client, rpc);
   const journal = await startJournal(options, {
     disk,
     clock,
@@ -147,7 +147,7 @@ export async function startJournalRole(
     local: service.local,
     handOver: (removed) => journal.handOver(removed),
     underReplicatedSegments: () => journal.underReplicatedSegments,
-    isStandalone: alone,
+    isStandalone: runsStandalone,
     [Symbol.asyncDispose]: async () => {
       service.close();
       await fullDiskPoll.stop();
@@ -198,8 +198,8 @@ function tailCacheBytes({ config, loaded, memory }: Node): number {
 }
 
 /**
- * A healthy follower lags by a large message from each broker. Dropping it costs more memory than waiting for it, because
- * the segment rolls and is then copied.
+ * The smallest buffer for a follower. Even a healthy follower can lag by one large message from each broker. Dropping
+ * it costs more memory than waiting for it, because the segment is then closed and copied.
  */
 const FOLLOWER_BYTES_MIN = 48 * MiB;
 

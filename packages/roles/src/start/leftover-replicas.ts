@@ -34,25 +34,25 @@ export async function runsJournal(node: Node, meta: MetaClient, signal: AbortSig
 async function warnUntilDrained(node: Node, meta: MetaClient): Promise<void> {
   const { app, config, clock, health, log } = node;
   const signal = AbortSignal.any([node.context.stopSignal, node.recoveryRequested]);
-  const here = config.node_id;
-  let detail = `roles excludes journal, but node ${here} holds replicas, so its journal keeps running. Add the role, or move the replicas to other journal nodes with \`${app.name} journal drain ${here}\` and then restart the node`;
+  const nodeId = config.node_id;
+  let detail = `roles excludes journal, but node ${nodeId} holds replicas, so its journal keeps running. Add the role, or move the replicas to other journal nodes with \`${app.name} journal drain ${nodeId}\` and then restart the node`;
   log.warn(detail);
   health.bind('roles', () => ({ ok: true, detail }));
   do {
     await pause(clock, POLL_INTERVAL_MS, signal, 'aligned');
     if (signal.aborted) return;
-  } while (await holdsReplicas(meta, here).catch(() => true));
-  detail = `node ${here} is drained, and will run without the journal after its next restart`;
+  } while (await holdsReplicas(meta, nodeId).catch(() => true));
+  detail = `node ${nodeId} is drained, and will run without the journal after its next restart`;
   log.info(detail);
 }
 
 /** Warns if a node that is now meta-only still stores messages, because other nodes cannot read them. */
 export async function warnOfMessages({ config, log }: Pick<Node, 'config' | 'log'>, meta: MetaClient): Promise<void> {
-  const here = config.node_id;
+  const nodeId = config.node_id;
   // the health check reports an unavailable metadata service
-  if (!(await holdsReplicas(meta, here).catch(() => false))) return;
+  if (!(await holdsReplicas(meta, nodeId).catch(() => false))) return;
   log.warn(
-    `messages are stored on the disk of this node, where other nodes cannot read them. Start robust-server here again, run \`robust-server journal drain ${here}\`, and start meta-only when \`journal nodes\` reports that nothing is left`,
+    `messages are stored on the disk of this node, where other nodes cannot read them. Start robust-server here again, run \`robust-server journal drain ${nodeId}\`, and start meta-only when \`journal nodes\` reports that nothing is left`,
   );
 }
 

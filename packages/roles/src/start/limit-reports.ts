@@ -15,9 +15,14 @@ type ReportingNode = Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'log'>;
 
 /** The shortest time between two measurements of the backlogs, and the longest that one may take. */
 const MEASURE_MS = 5_000;
+/** The shortest time between two warnings in the log. */
 const LOG_MS = 60_000;
-/** A discard is recorded within this time. */
+/**
+ * A discard is recorded in the metadata within this time. Before that, a missing record does not mean that an operator
+ * has confirmed it.
+ */
 const RECORDED_MS = 3_000;
+/** How long the health check waits for the metadata. */
 const METADATA_MS_MAX = 200;
 const NAMED_MAX = 3;
 
@@ -50,8 +55,8 @@ export function reportSizeLimit(node: ReportingNode, broker: RunningBroker, meta
   });
   let reading: Promise<void> | undefined;
   const forgetIfConfirmed = async (known: typeof report): Promise<void> => {
-    const isOpen = await new DeletionStore(meta).hasUnconfirmed().catch(() => true);
-    if (!isOpen && report === known) report = undefined;
+    const hasUnconfirmedLosses = await new DeletionStore(meta).hasUnconfirmed().catch(() => true);
+    if (!hasUnconfirmedLosses && report === known) report = undefined;
     reading = undefined;
   };
   return async (): Promise<CheckResult> => {

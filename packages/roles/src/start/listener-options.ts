@@ -35,7 +35,7 @@ export function tlsOf(
 ): Extract<ListenerOptions, { kind: 'tls' }>['tls'] {
   const { cert, key, ca, crl, ciphers } = listener;
   return {
-    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: listenerConflicts()
+    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // one key each, as validated
     ca,
     crl,
     ciphers,

@@ -14,8 +14,9 @@ export class LostMessageReport {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #program: string;
+  /** The note for the health check. Undefined if nothing is lost. */
   #text: string | undefined;
-  #checkedMs = Number.NEGATIVE_INFINITY;
+  #lastReadMs = Number.NEGATIVE_INFINITY;
 
   /** `program` is the executable that has the `losses confirm` command. */
   constructor(meta: MetaClient, clock: Clock, program: string) {
@@ -43,8 +44,8 @@ export class LostMessageReport {
   appendTo(result: CheckResult): CheckResult {
     if (!result.ok) return result;
     const now = this.#clock.now();
-    if (now - this.#checkedMs >= CACHE_MS) {
-      this.#checkedMs = now;
+    if (now - this.#lastReadMs >= CACHE_MS) {
+      this.#lastReadMs = now;
       lostRanges(this.#meta, { consistency: 'serializable' }).then(
         (ranges) => {
           this.#text = this.#textOf(ranges);

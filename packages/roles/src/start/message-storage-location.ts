@@ -1,7 +1,8 @@
 // Decides where messages are stored when brokers run separately from the metadata: on dedicated journal nodes if the
 // cluster has any, and otherwise on the brokers' own disks.
 //
-//   brokers-with-journal/<node>   →   {}     a broker that stores messages, and is no dedicated journal node
+// A broker that stores messages writes the metadata key `brokers-with-journal/<node id>`, with the value `{}`. That
+// tells it apart from a dedicated journal node.
 
 import { type JournalNodeUsage, listJournalNodes } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -22,14 +23,19 @@ const ROLES_MS_MAX = 15_000;
 const POLL_INTERVAL_MS = 100;
 
 /**
- * Whether this node of broker-only stores messages. Unless `roles` says so, that depends on the other nodes. Waits for
- * the metadata until the step's deadline.
+ * Decides whether this node of the `broker-only` server stores messages, and applies the decision: it removes the
+ * journal role from a node that does not, and otherwise updates the node's key in the metadata. If the operator has set
+ * `roles`, the result is that of runsJournal(). Otherwise it also depends on the other nodes. Waits for the metadata
+ * until the signal aborts.
  */
 export async function storesMessages(node: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
-  const retried = <Result>(open: () => Promise<Result>) => retryUntilReady(node, 'the metadata', { signal, open });
-  const isExplicit = node.loaded.origins.get('roles') !== PROGRAM_ORIGIN;
+  const retried = <Result>(operation: () => Promise<Result>) =>
+    retryUntilReady(node, 'the metadata', { signal, open: operation });
+  // PROGRAM_ORIGIN marks a value that the program has supplied.
+  const hasOperatorSetRoles = node.loaded.origins.get('roles') !== PROGRAM_ORIGIN;
   const isStoring =
-    (await runsJournal(node, meta, signal)) && (isExplicit || (await retried(() => decide(node, meta, signal))));
+    (await runsJournal(node, meta, signal)) &&
+    (hasOperatorSetRoles || (await retried(() => decideFromOtherNodes(node, meta, signal))));
   const key = `${STORING_BROKERS}${node.config.node_id}`;
   if (!isStoring) node.roles.delete('journal');
   else if (runsRole(node, 'broker')) await retried(() => meta.put(key, Buffer.from('{}')));
@@ -37,15 +43,21 @@ export async function storesMessages(node: Node, meta: MetaClient, signal: Abort
   return isStoring;
 }
 
-async function decide({ config, clock, steps }: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
+async function decideFromOtherNodes(
+  { config, clock, steps }: Node,
+  meta: MetaClient,
+  signal: AbortSignal,
+): Promise<boolean> {
   const here = config.node_id;
   const untilMs = clock.now() + ROLES_MS_MAX;
   for (;;) {
     const registered = new Set((await listNodes(meta)).map(({ nodeId }) => nodeId));
-    const found = await messageNodes(meta); // a node registers after its journal is listed
+    // A node adds itself to the journal's node list before it registers. Reading that list second therefore finds the
+    // journal of every node in `registered`.
+    const found = await messageNodes(meta);
     const missing = [...config.meta.peers.keys()].filter((peer) => peer !== here && !registered.has(peer));
-    const isKnown = found.nodes.some(({ node }) => node === here);
-    if (!mustStoreMessages(here, found) || isKnown || missing.length === 0 || clock.now() >= untilMs) {
+    const isListedInJournal = found.nodes.some(({ node }) => node === here);
+    if (!mustStoreMessages(here, found) || isListedInJournal || missing.length === 0 || clock.now() >= untilMs) {
       steps.reportWait(undefined);
       return mustStoreMessages(here, found);
     }

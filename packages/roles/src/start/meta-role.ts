@@ -37,7 +37,7 @@ export interface MetaRole extends AsyncDisposable {
   /** Absent with etcd. Errors: MetaError. */
   readonly countVoters?: (() => Promise<number>) | undefined;
   readonly status: MetaStatus;
-  /** Present if the metadata is on other nodes. */
+  /** Keeps the node attached to the cluster that admitted it. Present if the metadata is on other nodes. */
   readonly guard?: ClusterGuard | undefined;
   /** With etcd, returns a signal that aborts at the next restore from a snapshot. */
   nextRestore?(): AbortSignal;
@@ -64,14 +64,14 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   // A single node also advertises its address, for etcdctl and for nodes that join later.
   const own = { [config.node_id]: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   if (peers.length > 1) await assertNotCopiedDirectory(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
-  using _missing = watchMissingPeers(node);
+  using _missingPeersWatch = watchMissingPeers(node);
   const started = new AbortController();
   const closed = new AbortController();
   using _started = { [Symbol.dispose]: () => started.abort() };
   const record = config.join && readJoinRecord(config.data_path);
   if (record) void publishAddress(record, node, closed.signal);
   let isRemoved = false;
-  let recording: Promise<void> | undefined;
+  let divergenceRecorded: Promise<void> | undefined;
   const diskReserveBytes = await diskReserveOf(node);
   const meta = await startMeta(
     {
@@ -89,7 +89,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       startTimeoutMs: Math.min(config.start.deadline_ms, START_TIMEOUT_MS_MAX),
       onError: (error) => {
         isRemoved ||= error instanceof MetaError && error.code === 'REMOVED';
-        if (error.code === 'DIVERGED') recording ??= recordDivergence(node).then(() => context.fail(error));
+        if (error.code === 'DIVERGED') divergenceRecorded ??= recordDivergence(node).then(() => context.fail(error));
         else context.fail(error);
       },
     },
@@ -106,7 +106,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     },
   ).catch(async (error: unknown) => {
     closed.abort();
-    await recording;
+    await divergenceRecorded;
     throw error;
   });
   const close = closeOnRecovery(node, () => {
@@ -149,8 +149,8 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
 
 async function diskReserveOf(node: Node): Promise<number> {
   const { config, loaded } = node;
-  const isBesideLevel = config.storage.type === 'level' && runsRole(node, 'broker');
-  if (!isBesideLevel || loaded.given.has('meta.disk_reserve_bytes')) return config.meta.disk_reserve_bytes;
+  const sharesDiskWithLevelDb = config.storage.type === 'level' && runsRole(node, 'broker');
+  if (!sharesDiskWithLevelDb || loaded.given.has('meta.disk_reserve_bytes')) return config.meta.disk_reserve_bytes;
   return await LevelShardStorage.metadataReserveBytes(config.data_path);
 }
 
@@ -243,7 +243,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     others.set(group, await metaClientFor(config, { ...deps, prng: prng.fork(`meta ${group}`) }, group));
   }
   try {
-    using _missing = watchMissingPeers(node);
+    using _missingPeersWatch = watchMissingPeers(node);
     await awaitFirstResponse(node, { client, signal });
   } catch (error) {
     await close();
@@ -260,9 +260,9 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     config.meta.backend === 'etcd' ? new EtcdRestoreDetector({ clock, logger, meta: client }) : undefined;
   // If etcd is restored from a snapshot, stop a node that runs a journal. The restored metadata may lack the journal's
   // segments, and the journal cannot be restarted within the process.
-  const first = restores?.next;
-  first?.addEventListener('abort', () => {
-    if (runsRole(node, 'journal')) node.context.fail(first.reason);
+  const firstRestore = restores?.next;
+  firstRestore?.addEventListener('abort', () => {
+    if (runsRole(node, 'journal')) node.context.fail(firstRestore.reason);
   });
   return {
     status,

@@ -80,8 +80,8 @@ export async function startGrpc(node: Node, ask: QueryHandler): Promise<NodeRpcS
   });
   node.addresses.set('grpc', formatAddress(rpc.address));
   const brokerStreams = { streams, address: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
-  const unreached = explainUnreachable(config);
-  if (unreached !== undefined) log.warn(unreached);
+  const loopbackWarning = explainUnreachable(config);
+  if (loopbackWarning !== undefined) log.warn(loopbackWarning);
   if (config.join === undefined && !isLoopback(config.grpc.bind.host))
     void loopbackBindWarning(config.grpc.bind, [...config.meta.peers.values()]).then((text) => text && log.warn(text));
   return Object.assign(rpc, { brokerStreams });
@@ -175,16 +175,16 @@ export async function reportServingAgain(node: Node, registration: NodeRegistrat
   node.log.info(Object.fromEntries(addressesOf(node)), 'this node serves clients again');
 }
 
-interface Missing {
+interface NotReady {
   readonly why: string;
-  /** `unknown` means that the machine is too busy to complete the checks. */
+  /** What the node can still do for clients. `unknown` means that the machine is too busy to complete the checks. */
   readonly serves: 'reads' | 'nothing' | 'unknown';
 }
 
 /**
  * Returns undefined when the node is ready. Retries failed checks for a while, because an election may be in progress.
  */
-async function awaitReadiness({ health, clock, steps, context }: Node): Promise<Missing | undefined> {
+async function awaitReadiness({ health, clock, steps, context }: Node): Promise<NotReady | undefined> {
   const untilMs = clock.now() + READY_MS_MAX;
   for (;;) {
     const { status, checks } = await health.report();
@@ -230,7 +230,7 @@ export async function reportReady(
   collectBuffersNearLimit(node.clock, node.recoveryRequested);
   promoteLiveObjects();
   if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
-  adviseCores(node);
+  warnIfCoreSaturates(node);
   const state = await becomeReady(node, registration);
   // Node.js writes its compile cache only at a normal exit, so without this a start after a first crash would be slow.
   // Node 20 has no such cache.
@@ -252,7 +252,7 @@ export async function reportReady(
   } else for (const line of bannerLogLines(shownNode(node), replicas)) node.log.info(line);
 }
 
-function adviseCores({ facts, clock, log, context, recoveryRequested }: Node): void {
+function warnIfCoreSaturates({ facts, clock, log, context, recoveryRequested }: Node): void {
   const advice = adviceFor(thisMachine());
   const serving = facts.brokerInstance?.serving;
   if (advice === undefined || serving === undefined || serving.processes !== undefined) return;

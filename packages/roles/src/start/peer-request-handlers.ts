@@ -11,8 +11,11 @@ import { AWAITING_READINESS, STEPS } from '../node/startup-step-names.js';
 import { NOT_SERVING } from '../node-state/legacy-state.js';
 import type { NodeState } from '../node-state/node-state.js';
 
-const CLAIMING = `starting ${STEPS.claim.name}`;
-/** Leaves time for the probes and the health checks within the caller's timeout. */
+const CLAIM_ACTIVITY = `starting ${STEPS.claim.name}`;
+/**
+ * The timeout for refreshing the node table. It leaves time for the probes and the health checks within the caller's
+ * timeout.
+ */
 const LIST_MS_MAX = 500;
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
@@ -31,11 +34,15 @@ export function localHandlers(
       throw new RuntimeError('USAGE', 'it has no Kafka listener');
     },
     broker: async ({ skipHealthChecks, probePeers, relayTo } = {}) => {
-      if (relayTo !== undefined) return onlyState(await facts.cluster?.peers.relay(relayTo));
+      if (relayTo !== undefined) return summaryWithOnlyState(await facts.cluster?.peers.relay(relayTo));
       if (probePeers && facts.cluster) await refreshPeers(facts.cluster);
       if (!skipHealthChecks) return await summaryOf(node);
       const settingDigests = facts.brokerInstance?.serving?.settings?.digests;
-      return onlyState({ ...localState(node), settingDigests, recordsSettings: facts.sharedSettings?.isRecorded });
+      return summaryWithOnlyState({
+        ...localState(node),
+        settingDigests,
+        recordsSettings: facts.sharedSettings?.isRecorded,
+      });
     },
     clients: (matching) => {
       const broker = runningBroker(node);
@@ -58,7 +65,7 @@ export function localHandlers(
   };
 }
 
-function onlyState(state: NodeState | undefined): BrokerSummary {
+function summaryWithOnlyState(state: NodeState | undefined): BrokerSummary {
   return { state: '', clients: 0, sessions: 0, unheard: [], runs: false, nodeState: state && JSON.stringify(state) };
 }
 
@@ -76,7 +83,7 @@ export async function summaryOf(node: Parameters<typeof localHandlers>[0]): Prom
   const step =
     steps.activity === AWAITING_READINESS
       ? undefined
-      : steps.inWords?.replace(CLAIMING, 'waiting to become an active broker');
+      : steps.inWords?.replace(CLAIM_ACTIVITY, 'waiting to become an active broker');
   const why = status === 'standing by' ? waitsFor : (step ?? failing.join('; '));
   const broker = runningBroker({ facts });
   return {

@@ -8,8 +8,8 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../node/node.js';
 import { importPlugins, preloadPlugins } from '../node/plugin-loader.js';
 
-/** The number of parameters, the callback included. */
-const PARAMETERS = {
+/** How many parameters each aedes handler takes, including its callback. */
+const HANDLER_PARAMETER_COUNTS = {
   preConnect: 3,
   authenticate: 4,
   authorizePublish: 3,
@@ -28,7 +28,7 @@ export async function startPlugins(
   const aedes = Object.assign(broker.aedes, { id: `node-${loaded.config.node_id}` });
   const installers = plugins.map(({ name, file, install }) => async () => {
     await install(aedes);
-    for (const [handler, parameters] of Object.entries(PARAMETERS)) {
+    for (const [handler, parameters] of Object.entries(HANDLER_PARAMETER_COUNTS)) {
       const { length } = Object(Reflect.get(aedes, handler));
       if (length === parameters - 1)
         log.warn(

@@ -10,7 +10,7 @@ import { quoteFilter } from '@robustmq/stdx/config-entry';
 import { milliseconds } from '@robustmq/stdx/duration';
 import { hasBridges } from './bridge-role.js';
 
-const DEAD_LETTERS: StreamPolicy = {
+const DEAD_LETTER_STREAM: StreamPolicy = {
   name: 'refused',
   topicFilter: '$refused/#',
   retentionMs: milliseconds('30d'),
@@ -65,9 +65,9 @@ export function effectiveStreams(config: Config, hasQueues = false): readonly St
   }));
   const filters = Object.values(config.streams).map(({ filter }) => filter);
   const hasLimit = Object.values(config.queues).some((queue) => typeof queue.max_deliveries === 'number');
-  const isMissing =
+  const needsDeadLetterStream =
     hasQueues || hasBridges(config)
-      ? !filters.includes(DEAD_LETTERS.topicFilter)
+      ? !filters.includes(DEAD_LETTER_STREAM.topicFilter)
       : hasLimit && !filters.some((one) => one.startsWith('$refused/')); // the broker checks that such a stream is enough
-  return isMissing ? [...streams, DEAD_LETTERS] : streams;
+  return needsDeadLetterStream ? [...streams, DEAD_LETTER_STREAM] : streams;
 }

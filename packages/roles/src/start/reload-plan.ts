@@ -21,9 +21,11 @@ export async function planBrokerReload(node: Node, request: ReloadRequest, meta:
   refuseIfAny(findings.filter(isError).filter(({ setting }) => setting !== undefined && isAmong(setting, keys)));
   const effective = interimSettings(node.loaded, request);
   const next = effective.config;
-  const isWhole = changedSettings(next, loaded.config).length === 0;
-  const ofEffective = isWhole ? findings : await validateSettings(node, effective, withheldBridges);
-  refuseIfAny(ofEffective.filter(isError).filter(({ setting }) => setting === undefined || isAmong(setting, keys)));
+  const appliesAllChanges = changedSettings(next, loaded.config).length === 0;
+  const effectiveFindings = appliesAllChanges ? findings : await validateSettings(node, effective, withheldBridges);
+  refuseIfAny(
+    effectiveFindings.filter(isError).filter(({ setting }) => setting === undefined || isAmong(setting, keys)),
+  );
 
   // The settings are valid. What follows depends on the data that the cluster has.
   const broker = runningBroker(node);
@@ -41,6 +43,7 @@ export async function planBrokerReload(node: Node, request: ReloadRequest, meta:
   return { effective, findings: [...findings, ...staying] };
 }
 
+/** Refuses settings that drop a storage which is in use, because it may hold queued messages. */
 function assertKeepsStorages({ streams }: Config, next: Config): void {
   const closed = [...otherStorages({ ...next, streams })].find((one) => !otherStorages(next).has(one));
   if (closed !== undefined)

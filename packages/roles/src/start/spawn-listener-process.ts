@@ -17,29 +17,29 @@ const QUOTED_CHARACTERS = 300;
 /** Reports a spawn failure, such as a lack of memory or file descriptors, as an exited process with the reason. */
 export function startProcess(): StartedProcess {
   try {
-    return spawned();
+    return spawnProcess();
   } catch (error) {
     const stream = new PassThrough().destroy();
     return { stream, pid: undefined, ended: Promise.resolve(errorMessage(error)), kill: () => {} };
   }
 }
 
-function spawned(): StartedProcess {
+function spawnProcess(): StartedProcess {
   const program = fileURLToPath(new URL('./listener-process.mjs', import.meta.url));
   const child = spawn(process.execPath, [program], {
     env: withNodeOptions(NODE_OPTIONS),
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
   });
   const stream = pipeTo(child);
-  let logged = '';
+  let stderrText = '';
   child.stderr?.on('data', (chunk: Buffer) => {
-    logged = (logged + String(chunk)).slice(0, QUOTED_CHARACTERS);
+    stderrText = (stderrText + String(chunk)).slice(0, QUOTED_CHARACTERS);
   });
   const ended = new Promise<string>((resolve) => {
     child.on('error', (error) => resolve(error.message));
     child.on('close', (code, signal) => {
       const how = signal === null ? `exit code ${code}` : `killed by ${signal}`;
-      resolve(logged === '' ? how : `${how}, ${logged.trim()}`);
+      resolve(stderrText === '' ? how : `${how}, ${stderrText.trim()}`);
     });
   });
   return { stream, pid: child.pid, ended, kill: () => void child.kill('SIGKILL') };

@@ -89,6 +89,7 @@ export async function startNodeBroker(
  */
 const WILLS_FRACTION = 0.5;
 
+/** Returns the time after which a stopping broker publishes no more wills. Infinite unless it is stopping. */
 function willsUntilMs({ config, facts }: Pick<Node, 'config' | 'facts'>): number {
   return (facts.stoppingSinceMs ?? Number.POSITIVE_INFINITY) + config.shutdown.deadline_ms * WILLS_FRACTION;
 }

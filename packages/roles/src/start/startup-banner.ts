@@ -50,7 +50,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   lines.push(`storage: ${describeStorage(config, replicas)}`);
   const rules = config.storage.rules.filter((rule) => rule.includes(' '));
   if (rules.length > 0) lines.push(`storage rules for specific topics (storage.rules): ${rules.join(', ')}`);
-  const addUser = addUserOf(node);
+  const addUser = addUserCommand(node);
   lines.push(`authentication: ${describeClients(config)}${addUser === '' ? '' : `: ${addUser}`}`);
   if (http !== undefined && hasDashboard(node))
     lines.push(`dashboard login URL: ${suggestedCommand(node, 'dashboard')}`);
@@ -98,7 +98,7 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
     ['Cores', processes === undefined ? '' : `${processes.length + 1} processes`],
     ['Messages', describeStorage({ ...config, data_path: shortPath(config.data_path) }, replicas)],
     ['Clients', describeClients(config)],
-    ['Add a user', addUserOf(node), 'whole'],
+    ['Add a user', addUserCommand(node), 'whole'],
     ['Try', subscribe, 'whole'],
     ['', publish, 'whole'],
   ];
@@ -126,7 +126,7 @@ function shortPath(path: string): string {
 }
 
 /** Returns the command that adds a user; empty when clients need none. */
-function addUserOf(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
+function addUserCommand(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
   return node.config.mqtt.auth.anonymous === 'everywhere' ? '' : suggestedCommand(node, 'users add NAME');
 }
 

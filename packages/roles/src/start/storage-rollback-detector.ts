@@ -19,8 +19,12 @@ const CHECKPOINT_EVERY_MS = 5_000;
 const LAST_CHECKPOINT_MS_MAX = 500;
 
 interface Checkpoint {
+  /** The highest end offset that the storage has confirmed. */
   readonly end: number;
-  /** The latest rollback of the shard. */
+  /**
+   * The latest rollback of the shard: the offsets from `from` up to, but excluding, `to` are lost, and the shard
+   * continues at `resumeAt`.
+   */
   readonly loss?: { readonly from: number; readonly to: number; readonly resumeAt: number };
 }
 
@@ -123,6 +127,7 @@ export class StorageRollbackDetector {
 /** A transaction is limited to 128 operations. Further shards are recorded when they are opened. */
 const LOSS_BATCH_SIZE = 100;
 
+/** Adds what the storage reports to the checkpoints. `losses` has the ranges that are to be recorded. */
 function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
   const checkpoints = new Map(before);
   const losses: Rollback[] = [];
@@ -135,8 +140,8 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
     const { end = 0, loss: last } = checkpoints.get(nameOf(shard)) ?? {};
     // Several brokers may report the same rollback, each with the end offset that it last saw. So a report that ends at
     // or before `resumeAt` belongs to the rollback that is already recorded.
-    const isSame = last !== undefined && to <= last.resumeAt;
-    const known = isSame ? last : { from, to: from, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
+    const isRecordedRollback = last !== undefined && to <= last.resumeAt;
+    const known = isRecordedRollback ? last : { from, to: from, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
     // Merge the report into the recorded loss. If the report ends exactly at `resumeAt`, the end of the loss stays,
     // because the skipped offsets before `resumeAt` had no records. A restore from an even older backup may widen the
     // loss.

@@ -34,13 +34,13 @@ export function watchMissingPeers({
   let state: 'watching' | 'over' = 'watching';
   let logged = '';
   const poll = async (): Promise<void> => {
-    const there = await reachableNodes(addresses);
+    const reachable = await reachableNodes(addresses);
     const mismatched = await mismatchedNodes(
       calls,
-      [...addresses].filter(([id]) => there.has(id)),
+      [...addresses].filter(([id]) => reachable.has(id)),
     );
     if (state === 'over') return;
-    const missing = [...addresses.keys()].filter((id) => !there.has(id));
+    const missing = [...addresses.keys()].filter((id) => !reachable.has(id));
     const text = [
       ...describe(missing, 'no response'),
       ...describe(mismatched, 'the secret or the certificate does not match'),

@@ -12,6 +12,7 @@ import { brokerOptions, connectionLimit } from './broker-options.js';
 import { bridgeWarnings, warningLogger } from './configuration-warnings.js';
 import { kafkaListeners, kafkaWarnings } from './kafka-role.js';
 
+/** The setting behind each broker option that can have a problem. */
 const SETTING_OF: Readonly<Record<OptionProblem['option'], string | undefined>> = {
   rewrite: 'mqtt.topics.rewrite',
   autoSubscribe: 'mqtt.topics.auto_subscribe',

@@ -31,14 +31,18 @@ const UPDATE_ATTEMPTS_MAX = 5;
 const STREAM_NUMBER = /(?<=\/streams\/)\d+-/;
 
 interface Reservation {
+  /** The first offset that is not reserved. */
   readonly end: number;
   readonly owner: string;
 }
 
 interface Stream {
   readonly firstOffset: number;
+  /** The offset of the next record. */
   end: number;
+  /** The first offset that is not reserved. An append that needs it waits for a renewal. */
   reservedEnd: number;
+  /** The extension of the reservation that is in progress. */
   renewal?: Promise<void> | undefined;
   /** The appends that wait for the renewal. The broker bounds its appends in flight. */
   readonly waiting: { readonly retry: () => void; readonly reject: (error: unknown) => void }[];
@@ -63,7 +67,7 @@ export class VolatileStorage extends MemoryShardStorage {
 
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     if (STREAM_NUMBER.test(shard) && !this.#streams.has(shard)) {
-      const reservedEnd = await this.#update(
+      const reservedEnd = await this.#writeReservation(
         shard,
         (stored) => Math.max(stored?.end ?? super._firstOffset(shard), this.#deps.restoredOffset) + RESERVED_OFFSETS,
       );
@@ -106,7 +110,7 @@ export class VolatileStorage extends MemoryShardStorage {
   /** Never rejects. After a failure, the next append tries again. */
   async #renew(shard: ShardId, stream: Stream): Promise<void> {
     try {
-      stream.reservedEnd = await this.#reserve(shard, stream.end + RESERVED_OFFSETS);
+      stream.reservedEnd = await this.#moveReservationEnd(shard, stream.end + RESERVED_OFFSETS);
     } catch (error) {
       for (const { reject } of stream.waiting.splice(0)) reject(error);
     }
@@ -117,21 +121,21 @@ export class VolatileStorage extends MemoryShardStorage {
   protected override async _close(): Promise<void> {
     const released = Array.from(this.#streams, async ([shard, stream]) => {
       while (stream.renewal) await stream.renewal;
-      await this.#reserve(shard, stream.end);
+      await this.#moveReservationEnd(shard, stream.end);
     });
     await waitAtMost(this.#deps.clock, RELEASE_MS_MAX, Promise.allSettled(released));
     await super._close();
   }
 
-  #reserve(shard: ShardId, end: number): Promise<number> {
-    return this.#update(shard, (stored) => {
+  #moveReservationEnd(shard: ShardId, end: number): Promise<number> {
+    return this.#writeReservation(shard, (stored) => {
       if (stored?.owner === this.#owner) return end;
       throw new StorageError('UNAVAILABLE', `another broker has taken shard ${shard} over`);
     });
   }
 
   /** Stores a reservation for this instance, and returns its end. Errors: UNAVAILABLE. */
-  async #update(shard: ShardId, endOf: (stored: Reservation | undefined) => number): Promise<number> {
+  async #writeReservation(shard: ShardId, endOf: (stored: Reservation | undefined) => number): Promise<number> {
     const { meta } = this.#deps;
     const key = `mqtt/stream-offsets/${shard.replace(STREAM_NUMBER, '')}`;
     let cause: unknown = 'other brokers keep changing the reservation';

@@ -35,8 +35,8 @@ export interface ReplicaCount {
 
 /** The number of broker shards that are sampled. */
 const SHARDS_MAX = 32;
-/** The active segment of a shard is in one of its last EPOCHS epochs. */
-const EPOCHS = 4;
+/** The active segment of a shard is in one of this many latest epochs. */
+const RECENT_EPOCHS = 4;
 
 /** How long a count is cached for status requests. */
 const CACHE_MS = 5_000;
@@ -126,13 +126,13 @@ export async function countReplicas(
   const { kvs: known } = await meta.range({ prefix: JOURNAL_KEYS.nodes }, { signal });
   const nodes = replicaNodes(live, known);
   const brokers = countNodesWithContinuePolicy(
-    known.map(({ key, value }) => ({ ...read<StoredNode>(value), node: numberIn(key) })),
+    known.map(({ key, value }) => ({ ...read<StoredNode>(value), node: nodeIdInKey(key) })),
   );
   const shards = await meta.range({ prefix: `${JOURNAL_KEYS.shards}mqtt/` }, { signal, limit: SHARDS_MAX });
   const stored = shards.kvs.map(({ value }) => read<StoredShard>(value));
   const counts = await Promise.all(
     stored.filter(isReplicated).map(async ({ uid, epoch, replication = 1 }) => {
-      const after = JOURNAL_KEYS.segment(uid, Math.max(0, epoch - EPOCHS));
+      const after = JOURNAL_KEYS.segment(uid, Math.max(0, epoch - RECENT_EPOCHS));
       const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.segmentsOf(uid) }, { signal, after });
       const replicas = kvs.map((segment) => liveReplicas(segment.value, nodes)).at(-1);
       return { least: replicas ?? nodes.length, planned: targetReplicaCount(replication, brokers) };
@@ -150,19 +150,19 @@ export async function countReplicas(
   };
 }
 
-const numberIn = (key: string): number => Number(key.split('/').at(-1));
+const nodeIdInKey = (key: string): number => Number(key.split('/').at(-1));
 
 /** Returns the live nodes that accept replicas, or all live nodes if none does. */
 function replicaNodes(live: readonly KeyValue[], known: readonly KeyValue[]): readonly number[] {
   const drained = known
     .filter(({ value }) => read<StoredNode>(value).mode === 'drains')
-    .map(({ key }) => numberIn(key));
+    .map(({ key }) => nodeIdInKey(key));
   const isFull = ({ value }: KeyValue) => {
     const own = read<StoredLiveness>(value);
     return (own.disks ?? [own]).every(({ full }) => full === true);
   };
-  const eligible = live.filter((node) => !drained.includes(numberIn(node.key)) && !isFull(node));
-  return (eligible.length > 0 ? eligible : live).map(({ key }) => numberIn(key)).sort((a, b) => a - b);
+  const eligible = live.filter((node) => !drained.includes(nodeIdInKey(node.key)) && !isFull(node));
+  return (eligible.length > 0 ? eligible : live).map(({ key }) => nodeIdInKey(key)).sort((a, b) => a - b);
 }
 
 /** Parses a record that the journal wrote, without validation. */

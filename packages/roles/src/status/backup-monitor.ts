@@ -31,9 +31,9 @@ export class BackupMonitor {
   readonly #maxAgeMs: number;
   readonly #deps: BackupMonitorDeps;
   /** The result of the last successful read. */
-  #known: { readonly status: BackupStatus | undefined } | undefined;
+  #lastRead: { readonly status: BackupStatus | undefined } | undefined;
   #reading: Promise<void> | undefined;
-  readonly #runs = new Set<Promise<unknown>>();
+  readonly #runningBackups = new Set<Promise<unknown>>();
 
   /** With a `maxAgeMs` of 0, nothing counts as a problem. */
   constructor(maxAgeMs: number, deps: BackupMonitorDeps) {
@@ -47,21 +47,22 @@ export class BackupMonitor {
       this.#reading = undefined;
     });
     await this.#reading;
-    if (!this.#known) return undefined;
-    const { status } = this.#known;
+    if (!this.#lastRead) return undefined;
+    const { status } = this.#lastRead;
     return status ? reportOf(status, this.#maxAgeMs, this.#deps.clock) : {};
   }
 
   /** Registers a backup that this node creates. */
   track(run: Promise<unknown>): void {
-    const forget = () => this.#runs.delete(run);
-    this.#runs.add(run);
+    const forget = () => this.#runningBackups.delete(run);
+    this.#runningBackups.add(run);
     run.then(forget, forget);
   }
 
   /** Lets the backups of a stopping node record their outcome and release their lock. Never rejects. */
   async drain(): Promise<void> {
-    if (this.#runs.size > 0) await waitAtMost(this.#deps.clock, INTERRUPTION_MS_MAX, Promise.allSettled(this.#runs));
+    if (this.#runningBackups.size > 0)
+      await waitAtMost(this.#deps.clock, INTERRUPTION_MS_MAX, Promise.allSettled(this.#runningBackups));
   }
 
   async #read(): Promise<void> {
@@ -70,7 +71,7 @@ export class BackupMonitor {
     try {
       // Use a serializable read, which works without a quorum. Operators look for the last backup precisely when the
       // quorum is lost.
-      this.#known = { status: await readBackupStatus(meta, { signal, consistency: 'serializable' }) };
+      this.#lastRead = { status: await readBackupStatus(meta, { signal, consistency: 'serializable' }) };
     } catch {
       // The health check reports that the metadata is unavailable.
     } finally {

@@ -14,6 +14,7 @@ export interface BridgeReport {
   readonly behindMs: number;
   /** The time since the target last acknowledged a message. */
   readonly acknowledgedMs?: number | undefined;
+  /** The number of messages that the target has rejected. */
   readonly refused: number;
 }
 

@@ -54,23 +54,27 @@ function describeReplicas({ least, planned, nodes, brokers, clusterFactor }: Rep
   if (least === 0) return 'some have no usable replica: see `journal nodes`';
   const where = `${least} ${least === 1 ? 'replica' : 'replicas'} on disk, on ${listOf(nodes)}`;
   const wanted = Math.max(targetReplicaCount(clusterFactor ?? configured, brokers), planned);
-  const lacking = wanted - nodes.length;
-  if (lacking > 0)
-    return `${where}. The target is ${wanted}, which needs ${lacking} more journal node${lacking === 1 ? '' : 's'}, running and with free space`;
+  const missingNodeCount = wanted - nodes.length;
+  if (missingNodeCount > 0)
+    return `${where}. The target is ${wanted}, which needs ${missingNodeCount} more journal node${missingNodeCount === 1 ? '' : 's'}, running and with free space`;
   if (least < (clusterFactor ? wanted : planned))
     return `${where}: the target is ${wanted}, and replication is in progress`;
   if (least < wanted)
     return `${where}: the target is ${wanted}, but some shards ${planned === 1 ? 'stay on one node until it restarts' : `keep the ${planned} they were created with. Run \`journal set-replication-factor ${wanted}\``}`;
-  const spare = brokers === 2 ? 1 : least - Math.floor(least / 2) - 1;
-  return `${where}: acknowledged messages survive the loss of ${spare} ${spare === 1 ? 'node' : 'nodes'}`;
+  const toleratedFailures = brokers === 2 ? 1 : least - Math.floor(least / 2) - 1;
+  return `${where}: acknowledged messages survive the loss of ${toleratedFailures} ${toleratedFailures === 1 ? 'node' : 'nodes'}`;
 }
 
 export interface ServingBrokers {
+  /** The nodes of all brokers, including this one. */
   readonly nodes: readonly number[];
+  /** The brokers that this one cannot reach. */
   readonly silent: readonly number[];
   /** Drained brokers. Absent in responses from earlier versions. */
   readonly drained?: readonly number[];
+  /** The brokers that are connected over the direct link, because gRPC has failed. */
   readonly fallback?: readonly number[] | undefined;
+  /** The connected brokers to which this one could not connect again after a restart. */
   readonly blocked?: readonly number[] | undefined;
 }
 
@@ -118,11 +122,11 @@ export function describeMetadata(
 }
 
 export function describeQuorum(online: number, voters: number): string {
-  const spare = online - quorumOf(voters);
+  const toleratedFailures = online - quorumOf(voters);
   const state = `${online} of ${voters} metadata voters ${online === 1 ? 'is' : 'are'} online`;
-  if (spare < 0) return `${state}, and the quorum is ${quorumOf(voters)}`;
-  if (spare === 0) return `${state}, so one more failure loses the quorum`;
-  return `${state}, so the quorum survives ${spare} more ${spare === 1 ? 'failure' : 'failures'}`;
+  if (toleratedFailures < 0) return `${state}, and the quorum is ${quorumOf(voters)}`;
+  if (toleratedFailures === 0) return `${state}, so one more failure loses the quorum`;
+  return `${state}, so the quorum survives ${toleratedFailures} more ${toleratedFailures === 1 ? 'failure' : 'failures'}`;
 }
 
 export const describeUnderReplicated = (segments: number): string =>

@@ -36,7 +36,7 @@ export interface TerminalStreams extends Pick<Terminal, 'input' | 'stop'> {
   readonly isOutputTerminal: boolean;
 }
 
-/** A line break in a name or a claim would otherwise forge a row. */
+/** Keeps a text on one line. Otherwise a line break in a name or a token's claim could forge a row of the output. */
 export const escapeLineBreaks = (text: string): string => text.replace(/\r?\n/g, '\\n');
 
 export function createTerminal({ json = false, yes = false }: TerminalFlags, streams: TerminalStreams): Terminal {

@@ -35,7 +35,10 @@ export function suggestedOfflineCommand(
   command: string,
   bundle = process.argv[1] ?? '',
 ): string {
-  const flags = [`--data-path ${shellQuoted(loaded.config.data_path)}`, ...settingsOf(loaded, /^journal\.data_dirs$/)];
+  const flags = [
+    `--data-path ${shellQuoted(loaded.config.data_path)}`,
+    ...settingFlags(loaded, /^journal\.data_dirs$/),
+  ];
   return [programAt(app.name, bundle), command, ...flags].join(' ');
 }
 
@@ -52,8 +55,8 @@ export function commandOf(program: string, line: string): string {
 function programAt(name: string, bundle: string): string {
   const directory = dirname(bundle);
   if (directory === process.execPath) return shellQuoted(process.argv0); // the single executable, or a link to it
-  const ofClone = directory.endsWith(join('apps', name, 'dist')) ? [join(directory, '../../../bin', name)] : [];
-  const places = [...ofClone, join(directory, 'bin', name), join(directory, '..', 'bin', name)];
+  const launcherInClone = directory.endsWith(join('apps', name, 'dist')) ? [join(directory, '../../../bin', name)] : [];
+  const places = [...launcherInClone, join(directory, 'bin', name), join(directory, '..', 'bin', name)];
   const launcher = places.find((path) => existsSync(path));
   if (launcher === undefined) return name; // running from source
   const found = programOnPath(name);
@@ -83,21 +86,25 @@ export function programOnPath(name: string): string | undefined {
 const originOf = (origins: LoadedConfig['origins'], key: string): string =>
   origins.get(key) ?? [...origins].find(([at]) => at.startsWith(`${key}.`))?.[1] ?? '';
 
+/** Returns the flags with which a command finds the running server. */
 function flagsOf({ config, given, origins, file }: LoadedConfig): string[] {
-  const typed = [...given.keys()].filter((key) => originOf(origins, key) !== 'this program');
-  if (config.roles.includes('meta') && !typed.some((key) => NEEDED.test(key)))
+  const givenByUser = [...given.keys()].filter((key) => originOf(origins, key) !== 'this program');
+  if (config.roles.includes('meta') && !givenByUser.some((key) => NEEDED.test(key)))
     return given.has('grpc.bind') ? [`--data-path ${shellQuoted(config.data_path)}`] : [];
-  return settingsOf({ given, origins, file });
+  return settingFlags({ given, origins, file });
 }
 
 /**
  * Returns the flags that name the configuration file, and flags for related settings that were given outside the file.
  * `more` selects additional settings.
  */
-function settingsOf({ given, origins, file }: Pick<LoadedConfig, 'given' | 'origins' | 'file'>, more = /^$/): string[] {
-  const isMeant = (key: string) => RELATED.test(key) || more.test(key);
+function settingFlags(
+  { given, origins, file }: Pick<LoadedConfig, 'given' | 'origins' | 'file'>,
+  more = /^$/,
+): string[] {
+  const isRelevant = (key: string) => RELATED.test(key) || more.test(key);
   const notInFile = [...given.keys()].filter(
-    (key) => isMeant(key) && /^(flag|environment) /.test(originOf(origins, key)),
+    (key) => isRelevant(key) && /^(flag|environment) /.test(originOf(origins, key)),
   );
   return [
     ...(file === undefined ? [] : [`--config ${shellQuoted(file)}`]),
