@@ -18,7 +18,7 @@ export class WorkerDrain {
 
   add(worker: Connection, notBeforeMs = 0): void {
     this.#workers.set(worker, notBeforeMs);
-    worker.pauseJobs(1);
+    worker.pauseJobs(1); // adds a reason to pause, which cancel() removes
   }
 
   has(connection: Connection): boolean {

@@ -22,6 +22,7 @@ const CHANGES_MAX = 32;
 
 /** @internal The parts of the new settings that take effect only after a restart or a confirmation. */
 export interface PendingAccess {
+  /** The names of the claims that logins do not supply yet. */
   readonly claims: readonly string[];
   /** Whether clients may get other usernames. */
   readonly hasUsernames: boolean;
@@ -38,6 +39,7 @@ export interface PendingAccess {
 }
 
 export interface InterimRules extends ConfiguredRules {
+  /** Further rule lists, as described at the top of this file. The first one applied before this change. */
   readonly bounds: readonly RuleBound[];
 }
 
@@ -50,31 +52,34 @@ export function interimRules(old: RuleBound, next: ConfiguredRules, pending: Pen
   const isRestricted = restricted === 'all' || restricted.length > 0 || finalDefault !== byDefault;
   if (!isRestricted && claims.length === 0) return undefined;
   const rules = next.rules.map(parseConfiguredRule);
-  const ofClaims = placeholdersOf(claims);
+  const claimPlaceholders = placeholdersOf(claims);
+  // The rules of the first check: everything that the new settings might allow.
   const possible = {
     rules: favoring('allow', rules, {
-      widened: hasUsernames ? [...ofClaims, 'username'] : ofClaims,
-      dropped: ofClaims,
+      widened: hasUsernames ? [...claimPlaceholders, 'username'] : claimPlaceholders,
+      dropped: claimPlaceholders,
     }),
     default: hasLoginRules ? 'allow' : byDefault,
   };
+  // What anonymous clients might be allowed once a login identifies them.
   const afterLogin = (identified?.clients ?? []).map((clients) => {
     const unknown = [...placeholdersOf(rules.flatMap(claimsIn)), ...(clients === 'named' ? [] : ['username'])];
     const widened = favoring('allow', rules, { widened: unknown, dropped: unknown });
     return { rules: widened, default: identified?.getRules ? 'allow' : byDefault, replacesRulesFor: clients };
   });
-  const isKnown =
+  const areAllVerdictsKnown =
     afterLogin.length === 0 && !grantsParts && isDeepStrictEqual(possible, { rules: next.rules, default: byDefault });
-  if (isKnown && !(isRestricted && (old.bounds || mayGrantMore(old, next)))) return undefined;
-  const certainRules = favoring('deny', rules, { widened: ofClaims, dropped: ofClaims });
+  if (areAllVerdictsKnown && !(isRestricted && (old.bounds || mayGrantMore(old, next)))) return undefined;
+  const certainRules = favoring('deny', rules, { widened: claimPlaceholders, dropped: claimPlaceholders });
   const certain = restricted === 'all' ? [] : [{ rules: certainRules, default: finalDefault, except: restricted }];
-  const after = ({ keepsSubscriptions: _, ...previous }: RuleBound): InterimRules => ({
+  const interimAfter = ({ keepsSubscriptions: _, ...previous }: RuleBound): InterimRules => ({
     ...possible,
     bounds: [grantsParts ? { ...previous, keepsSubscriptions: true } : previous, ...certain, ...afterLogin],
   });
-  const repeated = old.bounds?.[0] && after(old.bounds[0]);
+  // If `old` already is the result of this same change, no further list is added.
+  const repeated = old.bounds?.[0] && interimAfter(old.bounds[0]);
   if (isDeepStrictEqual(repeated, old)) return repeated;
-  return after(changesIn(old) < CHANGES_MAX ? old : withoutOldestChange(old));
+  return interimAfter(changesIn(old) < CHANGES_MAX ? old : withoutOldestChange(old));
 }
 
 const placeholdersOf = (claims: readonly string[]): string[] => claims.map((name) => `claim.${name}`);
@@ -94,6 +99,7 @@ function favoring(
   });
 }
 
+/** Counts the changes that are nested in a list: each keeps its predecessor as its first bound. */
 const changesIn = ({ bounds: [previous] = [] }: RuleBound): number => (previous ? 1 + changesIn(previous) : 0);
 
 function withoutOldestChange(list: RuleBound): RuleBound {

@@ -26,8 +26,9 @@ export type RuleInput = 'names' | 'logins' | 'loginRules' | 'parts' | 'unknown';
 
 /** @internal How the other brokers differ from this one. */
 export interface AccessDifferences {
+  /** The configured rules of other brokers, where they differ. */
   readonly rules: readonly ConfiguredRules[];
-  /** Whether logins or authorizers differ. Their verdicts on another broker are unknown. */
+  /** Whether other brokers have other logins or authorizers, whose verdicts are unknown here. */
   readonly hasOthers: boolean;
   /** How those differences affect the verdicts of the rules. Default: `unknown`. */
   readonly ruleInputs?: readonly RuleInput[];
@@ -44,14 +45,14 @@ interface PeerAcl {
 }
 
 export class PeerAccess {
-  readonly #own: Acl;
+  readonly #ownAcl: Acl;
   #differences = NO_DIFFERENCES;
   #peers: readonly PeerAcl[] = [];
   /** While a first login awaits a restart: the earlier rules, and the new rules as they would apply to any user. */
-  #aroundLogin: readonly PeerAcl[] | undefined;
+  #aclsAroundLogin: readonly PeerAcl[] | undefined;
 
   constructor(own: Acl) {
-    this.#own = own;
+    this.#ownAcl = own;
   }
 
   get hasOtherLogins(): boolean {
@@ -61,28 +62,31 @@ export class PeerAccess {
   /** Must also be called after each change of this broker's rules, because the peers share the stored ones. */
   update(differences = this.#differences): void {
     this.#differences = differences;
-    const own = this.#own.rules.rulesOf(undefined);
+    const own = this.#ownAcl.rules.rulesOf(undefined);
     const aclOf = (peer: ConfiguredRules): PeerAcl => {
       const rules = peer.rules.map(parsePeerRule);
-      return { acl: this.#own.with(new Map([[undefined, rules]]), peer.default), widening: wideningRules(own, rules) };
+      return {
+        acl: this.#ownAcl.with(new Map([[undefined, rules]]), peer.default),
+        widening: wideningRules(own, rules),
+      };
     };
     const { pendingLogin } = differences;
     this.#peers = differences.rules.map(aclOf);
-    this.#aroundLogin = pendingLogin && [pendingLogin.before, forAnyUser(pendingLogin.after)].map(aclOf);
+    this.#aclsAroundLogin = pendingLogin && [pendingLogin.before, forAnyUser(pendingLogin.after)].map(aclOf);
   }
 
   /** Whether another broker may keep this subscription, or one of its messages, although this one does not. */
   contests(client: ClientIdentity, filter: string, request: { topicFilter: string }, isDenied: boolean): boolean {
     const { hasOthers } = this.#differences;
-    const aroundLogin = client.username === undefined ? this.#aroundLogin : undefined;
+    const aroundLogin = client.username === undefined ? this.#aclsAroundLogin : undefined;
     if (!hasOthers && this.#peers.length === 0 && aroundLogin === undefined) return false;
-    if (!isDenied && this.#own.mayRead(client, filter) === 'allow') return false;
+    if (!isDenied && this.#ownAcl.mayRead(client, filter) === 'allow') return false;
     const isDoubtful = hasOthers && (isDenied || client.loginPermissions !== undefined);
     if (isDoubtful && !this.#followsFromRules(client, filter, request, { isDenied })) return true;
-    const mayApply = (own: string): boolean => overlaps(own, filter) || filter.startsWith('$');
+    const mayApply = (ruleFilter: string): boolean => overlaps(ruleFilter, filter) || filter.startsWith('$');
     const keepsMore = ({ acl, widening }: PeerAcl): boolean => {
       if (acl.maySubscribe(client, filter, request) === 'deny') return false;
-      if (isDenied || (acl.defaultFor(client) === 'allow' && this.#own.defaultFor(client) === 'deny')) return true;
+      if (isDenied || (acl.defaultFor(client) === 'allow' && this.#ownAcl.defaultFor(client) === 'deny')) return true;
       return widening.some((rule) => filtersFor(rule, plainNamesOf(client)).some(mayApply));
     };
     return this.#peers.some(keepsMore) || aroundLogin?.every(keepsMore) === true;
@@ -98,8 +102,8 @@ export class PeerAccess {
     const { ruleInputs = ['unknown'] } = this.#differences;
     // An authorizer's verdict is unknown elsewhere, and so are the share rules and consumers.
     if (request.topicFilter.startsWith('$share/')) return false;
-    if (isDenied && this.#own.maySubscribe(client, filter, request) !== 'deny') return false;
-    const [verdict, denied = ''] = this.#own.readRules(client, filter).server[0] ?? [];
+    if (isDenied && this.#ownAcl.maySubscribe(client, filter, request) !== 'deny') return false;
+    const [verdict, denied = ''] = this.#ownAcl.readRules(client, filter).server[0] ?? [];
     const isDeniedByRule = verdict === 'deny' && covers(denied, filter);
     const matters: Record<RuleInput, boolean> = {
       names: true,
@@ -113,7 +117,7 @@ export class PeerAccess {
 
   /** Whether the rules of another broker allow a will or a delayed message that those of this one deny. */
   wouldPublish(client: ClientIdentity, topicName: string): boolean {
-    if (this.#peers.length === 0 || this.#own.mayPublish(client, topicName) === 'allow') return false;
+    if (this.#peers.length === 0 || this.#ownAcl.mayPublish(client, topicName) === 'allow') return false;
     return this.#peers.some(({ acl }) => acl.mayPublish(client, topicName) === 'allow');
   }
 }
@@ -127,7 +131,7 @@ function forAnyUser(configured: ConfiguredRules): ConfiguredRules {
   return { rules, default: configured.default };
 }
 
-/** A rule of a later version may allow anything. */
+/** A rule that cannot be parsed comes from a later release, and is assumed to allow everything. */
 function parsePeerRule(line: string): AclRule {
   try {
     return parseConfiguredRule(line);
@@ -142,6 +146,7 @@ function wideningRules(own: readonly AclRule[], peer: readonly AclRule[]): AclRu
   return [
     ...peer.filter(({ line, permission }) => permission === 'allow' && !ownLines?.has(line)),
     ...own.filter(({ line, permission }) => permission === 'deny' && !peerLines?.has(line)),
+    // The order matters too, because the first matching rule decides.
     ...peer.filter(({ line }) => ownLines?.has(line)).filter(({ line }, index) => line !== common[index]?.line),
   ].filter(({ action }) => action !== 'publish');
 }

@@ -11,6 +11,7 @@ export interface FullShard {
 
 export class SizeLimitDetector {
   readonly #log: Pick<BacklogDeps, 'storage' | 'ids' | 'shards'>;
+  /** The shards whose size is being read. */
   readonly #checking = new Set<number>();
   #listener: ((shard: FullShard) => void) | undefined;
   /** A detection from before the listener was set, during startup. */

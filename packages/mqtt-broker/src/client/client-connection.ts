@@ -76,7 +76,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   readonly version: ProtocolVersion;
   readonly #writeBuffer = new WriteBuffer();
   #willFlush = false;
-  #pending: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
+  /** The CONNECT, SUBSCRIBE or UNSUBSCRIBE that awaits its response. */
+  #pendingRequest: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: Failure | undefined;
   /** The error from the broker's DISCONNECT packet. */
   #disconnectError: Failure | undefined;
@@ -84,6 +85,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** Set while a re-authentication is pending. Other requests may run beside it. */
   #onAuth: ((properties: Properties | undefined) => void) | undefined;
   #keepAlive: Timer | undefined;
+  /** Whether any bytes have arrived since the last keep-alive check. */
   #hasReceived = true;
   /** One callback per outstanding PINGREQ, oldest first. */
   readonly #pings: (() => void)[] = [];
@@ -96,7 +98,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
 
   constructor(stream: Duplex, version: ProtocolVersion, deps: ConnectionDeps<Failure>) {
     const { clock, events, toError, peer = 'the remote broker' } = deps;
-    const closed = `${peer} closed the connection`;
+    const closedByPeer = `${peer} closed the connection`;
     this.#peer = peer;
     this.#stream = stream;
     this.version = version;
@@ -107,9 +109,9 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
     stream.on('drain', () => this.onDrain?.());
     stream.on('error', (error: NodeJS.ErrnoException) =>
-      this.#end(error.code === 'ECONNRESET' || error.code === 'EPIPE' ? closed : errorMessage(error)),
+      this.#end(error.code === 'ECONNRESET' || error.code === 'EPIPE' ? closedByPeer : errorMessage(error)),
     );
-    stream.on('end', () => this.#end(closed));
+    stream.on('end', () => this.#end(closedByPeer));
     stream.on('close', () => this.#end('the connection is closed'));
   }
 
@@ -238,7 +240,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   }
 
   #request<Answer>(bytes: Buffer): Promise<Answer> {
-    assert(this.#pending === undefined, 'only one request is in flight');
+    assert(this.#pendingRequest === undefined, 'only one request is in flight');
     return new Promise<Answer>((resolve, reject) => {
       if (this.#closedBecause !== undefined) {
         reject(this.#closedBecause);
@@ -248,7 +250,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
         this.hasTimedOut = true;
         this.close(`no response within ${REQUEST_TIMEOUT_MS / 1000} seconds`);
       });
-      this.#pending = {
+      this.#pendingRequest = {
         resolve: (packet) => {
           timeout.cancel();
           resolve(packet as Answer); // only one request is outstanding
@@ -263,8 +265,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   }
 
   #onResponse(packet: unknown): void {
-    const pending = this.#pending;
-    this.#pending = undefined;
+    const pending = this.#pendingRequest;
+    this.#pendingRequest = undefined;
     pending?.resolve(packet);
   }
 
@@ -309,8 +311,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     this.#closedBecause = error;
     this.#keepAlive?.cancel();
     this.#stream.destroy();
-    this.#pending?.reject(error);
-    this.#pending = undefined;
+    this.#pendingRequest?.reject(error);
+    this.#pendingRequest = undefined;
     this.#onAuth?.(undefined);
     this.#events.onClosed(error, this.#disconnectProperties);
   }

@@ -17,8 +17,9 @@ import { RemoteQueues } from './remote-queues.js';
 import { type Network, ServerConnector } from './server-connector.js';
 
 const RECONNECT_MS = { firstMs: 200, longestMs: 3000 };
+/** How long a worker waits for its aborted handlers before it rejoins its queue, which could resend their jobs. */
 const ABORTED_MS_MAX = 10_000;
-const NO_QOS =
+const MISSING_QOS_WARNING =
   'publish() without qos uses QoS 0, which no queue stores: pass qos: 1 for a job, or qos: 0 if the message may be lost';
 
 /**
@@ -71,7 +72,7 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
       warnOfUnknownFields(message, unknownOptions);
       if (!hasWarnedOfQoS && message?.topicName !== undefined && message.qos == null) {
         hasWarnedOfQoS = true;
-        logger.warn({ topic: message.topicName }, NO_QOS);
+        logger.warn({ topic: message.topicName }, MISSING_QOS_WARNING);
       }
       const published = publisher.publish(message);
       published.catch((error: unknown) => failures.log({ error: errorMessage(error) }, 'publish() failed'));

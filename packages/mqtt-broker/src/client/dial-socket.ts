@@ -4,8 +4,8 @@ import { connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 
-const PORTS: Readonly<Record<string, number>> = { 'mqtt:': 1883, 'mqtts:': 8883, 'ws:': 80, 'wss:': 443 };
-const CONNECT_MS = 10_000;
+const DEFAULT_PORTS: Readonly<Record<string, number>> = { 'mqtt:': 1883, 'mqtts:': 8883, 'ws:': 80, 'wss:': 443 };
+const CONNECT_TIMEOUT_MS = 10_000;
 const TCP_KEEP_ALIVE_MS = 60_000;
 
 export interface DialOptions {
@@ -15,17 +15,21 @@ export interface DialOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export const isMqttUrl = ({ protocol }: URL): boolean => protocol in PORTS;
+export const isMqttUrl = ({ protocol }: URL): boolean => protocol in DEFAULT_PORTS;
 
 /** The scheme of the URL decides whether the `tls` options are used. */
 export async function dialUrl(url: URL, { tls: given = {}, signal }: DialOptions): Promise<Duplex> {
-  const { protocol, hostname, port: written, href } = url;
-  const port = written === '' ? (PORTS[protocol] ?? 0) : Number(written);
+  const { protocol, hostname, port: portText, href } = url;
+  const port = portText === '' ? (DEFAULT_PORTS[protocol] ?? 0) : Number(portText);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   const tls = protocol === 'mqtts:' || protocol === 'wss:' ? given : undefined;
   if (protocol !== 'ws:' && protocol !== 'wss:') return await dialSocket({ host, port }, { tls, signal });
   const { createWebSocketStream, WebSocket } = await import('ws');
-  const options = { handshakeTimeout: CONNECT_MS, ...(signal && { signal }), ...(tls && withServerName(host, tls)) };
+  const options = {
+    handshakeTimeout: CONNECT_TIMEOUT_MS,
+    ...(signal && { signal }),
+    ...(tls && withServerName(host, tls)),
+  };
   const socket = new WebSocket(href, 'mqtt', options);
   await new Promise((resolve, reject) => socket.once('open', resolve).once('error', reject));
   return createWebSocketStream(socket);
@@ -41,12 +45,15 @@ export async function dialSocket(
   return socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS).setTimeout(0);
 }
 
+/** Adds the name for SNI, which must not be an IP address. */
 const withServerName = (host: string, tls: ConnectionOptions): ConnectionOptions =>
   isIP(host) === 0 ? { servername: host, ...tls } : tls;
 
 function opened(socket: Socket, event: 'connect' | 'secureConnect'): Promise<void> {
   return new Promise((resolve, reject) => {
-    socket.setTimeout(CONNECT_MS, () => socket.destroy(new Error(`no connection within ${CONNECT_MS / 1000} seconds`)));
+    socket.setTimeout(CONNECT_TIMEOUT_MS, () =>
+      socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT_MS / 1000} seconds`)),
+    );
     socket.once(event, resolve).once('error', reject);
   });
 }

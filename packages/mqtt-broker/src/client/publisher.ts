@@ -21,9 +21,12 @@ import { KEEP_ALIVE_SECONDS, refusal, type ServerConnection, type ServerConnecto
 const PENDING_MAX = { messages: 1_000_000, bytes: 512 * MiB };
 /** Packet id 65,535 is reserved for SUBSCRIBE and UNSUBSCRIBE. */
 const PACKET_ID_MAX = 65_534;
-/** Longer than the failover of a cluster. */
+/** How long a reconnect is retried. Longer than the failover of a cluster. */
 const RECONNECT_MS_MAX = 30_000;
-/** A password function may return its cached token for some seconds after the server regards it as expired. */
+/**
+ * How long a refused login is retried. A password function may return its cached token for some seconds after the
+ * server regards it as expired.
+ */
 const REFUSED_MS_MAX = 10_000;
 /** How long to wait for an acknowledgement. Longer than a quota can delay a message, which is half the keep alive. */
 const STALL_MS_MAX = 40_000;
@@ -45,23 +48,25 @@ interface Pending {
 
 export class Publisher {
   readonly #deps: PublisherDeps;
-  /** The same for all connections, because `hash_client` orders the jobs of a client id. */
+  /** The same for all connections, because a queue with the strategy `hash_client` orders jobs by client id. */
   readonly #clientId = `publisher-${randomBytes(8).toString('hex')}`;
   readonly #unsent = new BoundedQueue<Pending>(PENDING_MAX.messages);
   readonly #inflight = new Map<number, Pending>();
   /** Unacknowledged messages of a lost connection, in reverse order. They are sent before `#unsent`. */
-  #returned: Pending[] = [];
+  #toResend: Pending[] = [];
+  /** The resends in a row since a message was last acknowledged or failed. */
   #resends = 0;
   /** Aborts the attempts to connect. */
   #connecting = new AbortController();
   readonly #aborted = new AbortController();
   #pendingBytes = 0;
   #lastPacketId = 0;
+  /** The open connection, if any. `window` is the number of messages that may be in flight on it. */
   #link: { readonly connection: ServerConnection; readonly window: number } | 'connecting' | undefined;
   #stallTimer: Timer | undefined;
   /** Since when the pending messages have waited for an acknowledgement. */
   #progressAtMs = 0;
-  /** Set by close(). */
+  /** Set by close(), and called when no message is pending. */
   #onIdle: (() => void) | undefined;
 
   constructor(deps: PublisherDeps) {
@@ -135,12 +140,12 @@ export class Publisher {
       } else if (packetId === 0) this.#settle(pending);
       else this.#inflight.set(packetId, pending);
     }
-    this.#watch(connection);
+    this.#watchForStall(connection);
     this.#notifyIfIdle();
   }
 
   #takeNext(): Pending | undefined {
-    return this.#returned.pop() ?? this.#unsent.shift();
+    return this.#toResend.pop() ?? this.#unsent.shift();
   }
 
   async #reconnect(): Promise<void> {
@@ -167,7 +172,7 @@ export class Publisher {
   }
 
   /** Closes the connection if acknowledgements stop, because a server that answers pings may still store nothing. */
-  #watch(connection: ServerConnection): void {
+  #watchForStall(connection: ServerConnection): void {
     if (this.#stallTimer !== undefined || this.#isIdle) return;
     const { clock } = this.#deps;
     const remainingMs = (): number => this.#progressAtMs + STALL_MS_MAX - clock.now();
@@ -176,7 +181,7 @@ export class Publisher {
       this.#stallTimer = undefined;
       // A late timer means that this process was blocked, not the server.
       if (isLate(clock, dueMs)) this.#progressAtMs = clock.now();
-      if (this.#isIdle || remainingMs() > 0) this.#watch(connection);
+      if (this.#isIdle || remainingMs() > 0) this.#watchForStall(connection);
       else connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
     });
   }
@@ -212,7 +217,7 @@ export class Publisher {
     this.#link = undefined;
     this.#stallTimer?.cancel();
     this.#stallTimer = undefined;
-    this.#returned = this.#returned.concat([...this.#inflight.values()].reverse());
+    this.#toResend = this.#toResend.concat([...this.#inflight.values()].reverse());
     this.#inflight.clear();
   }
 
@@ -231,7 +236,7 @@ export class Publisher {
   }
 
   get #isIdle(): boolean {
-    return this.#inflight.size + this.#returned.length + this.#unsent.length === 0;
+    return this.#inflight.size + this.#toResend.length + this.#unsent.length === 0;
   }
 
   #notifyIfIdle(): void {

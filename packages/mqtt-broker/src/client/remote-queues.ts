@@ -1,5 +1,6 @@
-// Joins workers to the queues of a server. A membership is one connection with a clean session, whose Receive Maximum
-// is the concurrency. It never stops reading, so its keep alive does not depend on the jobs.
+// Joins workers to the queues of a server. A worker's membership in a queue is one connection with a clean session,
+// whose Receive Maximum is the worker's concurrency. It never stops reading, so its keep alive does not depend on the
+// jobs.
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -89,6 +90,7 @@ const subscriptionOf = ({ group, filter }: QueueName): string => `$share/${group
 interface JoinOptions {
   readonly clientId: string;
   readonly renewal: RenewalEvents;
+  /** Called if the server refuses the subscription. */
   readonly onRefused: () => void;
 }
 
@@ -183,19 +185,20 @@ class RemoteMembership implements Membership {
       return;
     }
     const { userProperties: all = [], messageExpiryInterval: _, correlationData, ...others } = properties ?? {};
-    const ownCount = qos === 0 ? all.length : all.length - JOB_PROPERTIES.length;
-    const [id = randomUUID(), attempt = 1, timeoutMs = 0] = all.slice(ownCount).map(([, value]) => value);
-    const own = {
+    // At QoS 1, the server has appended JOB_PROPERTIES to the publisher's user properties.
+    const publisherPropertyCount = qos === 0 ? all.length : all.length - JOB_PROPERTIES.length;
+    const [id = randomUUID(), attempt = 1, timeoutMs = 0] = all.slice(publisherPropertyCount).map(([, value]) => value);
+    const publisherProperties = {
       ...others,
       ...(correlationData && { correlationData: Buffer.from(correlationData) }),
-      ...(ownCount > 0 && { userProperties: all.slice(0, ownCount) }),
+      ...(publisherPropertyCount > 0 && { userProperties: all.slice(0, publisherPropertyCount) }),
     };
     this.#runner.add({
       message: {
         topicName,
         payload: Buffer.from(payload), // it is a view of the socket's buffer
         qos: qos === 0 ? 0 : 1,
-        properties: Object.keys(own).length > 0 ? own : undefined,
+        properties: Object.keys(publisherProperties).length > 0 ? publisherProperties : undefined,
         publisherId: '',
       },
       id,

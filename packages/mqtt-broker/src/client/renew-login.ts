@@ -25,7 +25,7 @@ interface RenewalDeps extends RenewalEvents {
 
 /**
  * Renews a login whenever half of its remaining time has passed. That leaves time for further attempts if the password
- * function fails, or returns a cached token. Never rejects.
+ * function fails, or returns a cached token. `granted` has the properties of the CONNACK. Never rejects.
  */
 export async function keepLoginRenewed(granted: Properties | undefined, deps: RenewalDeps): Promise<void> {
   const { clock, signal, renew, onFailure, onExpiring } = deps;

@@ -25,7 +25,7 @@ export interface Network {
 
 export type ServerConnection = ClientConnection<MqttError>;
 
-interface Request {
+interface OpenRequest {
   readonly clientId: string;
   readonly properties?: Properties;
   /** `onClosed` is called only for the connection that open() returns. */
@@ -46,6 +46,7 @@ export interface Opened {
 
 /** The server disconnects after 1.5 times this, which is therefore how long a handler may block the event loop. */
 export const KEEP_ALIVE_SECONDS = 60;
+/** How long the `password` or `tls` function may take. */
 const CREDENTIALS_MS_MAX = 30_000;
 const PEM_OPTIONS = ['ca', 'cert', 'key'] as const;
 
@@ -98,11 +99,11 @@ export class ServerConnector {
     return typeof this.#options.password === 'function';
   }
 
-  open(request: Request): Promise<Opened> {
+  open(request: OpenRequest): Promise<Opened> {
     setMaxListeners(0, request.signal); // each address adds a few abort listeners
     const attempt = (url: URL): Promise<Opened> =>
       this.#openAt(url, request).catch((error: unknown) => {
-        if (!request.signal.aborted) this.#demote(url);
+        if (!request.signal.aborted) this.#moveToEnd(url);
         throw error;
       });
     const addresses = Array.from(this.#urls, (url) => [url.href, url] as const);
@@ -117,28 +118,28 @@ export class ServerConnector {
     return keepProcessAliveFor(this.#network.clock, opened);
   }
 
-  #demote(url: URL): void {
+  #moveToEnd(url: URL): void {
     this.#urls.delete(url);
     this.#urls.add(url);
   }
 
-  async #openAt(url: URL, request: Request): Promise<Opened> {
+  async #openAt(url: URL, request: OpenRequest): Promise<Opened> {
     const { clientId, properties, events, signal } = request;
     const renewal = this.hasPasswordFunction ? request.renewal : undefined;
     const { clock, dial } = this.#network;
     signal.throwIfAborted();
     const password = this.#options.password === undefined ? undefined : await this.#password(signal);
-    const tls = checkedTls(await this.#resolve('tls', this.#options.tls, signal));
+    const tls = checkedTls(await this.#valueOfOption('tls', this.#options.tls, signal));
     const stream = await dial(url, { tls, signal }).catch((cause: unknown) => {
       throw new MqttError('CONNECTION_CLOSED', `${errorMessage(cause)}${adviceFor(cause)}`, { cause });
     });
     let isAccepted = false;
     const closed = new AbortController();
-    const onClosed = (why: MqttError, said?: Properties): void => {
+    const onClosed = (why: MqttError, disconnectProperties?: Properties): void => {
       closed.abort();
       if (!isAccepted) return;
-      this.#demote(url);
-      events.onClosed(why, said);
+      this.#moveToEnd(url);
+      events.onClosed(why, disconnectProperties);
     };
     const deps = { clock, peer: 'the server', events: { ...events, onClosed }, toError };
     const connection = new ClientConnection(stream, 5, deps);
@@ -176,12 +177,13 @@ export class ServerConnector {
   }
 
   async #password(signal: AbortSignal): Promise<Buffer> {
-    const password = await this.#resolve('password', this.#options.password, signal);
+    const password = await this.#valueOfOption('password', this.#options.password, signal);
     if (typeof password === 'string') return Buffer.from(password);
     throw new MqttError('INVALID_ARGUMENT', 'the password function must return a string');
   }
 
-  async #resolve<Value extends string | object>(
+  /** Returns the value of an option that may be a function, which is called with a time limit. */
+  async #valueOfOption<Value extends string | object>(
     name: string,
     given: Value | (() => Value | Promise<Value>) | undefined,
     signal: AbortSignal,
@@ -192,12 +194,12 @@ export class ServerConnector {
       .catch((cause: unknown) => {
         throw new MqttError('CONNECTION_CLOSED', `the ${name} function failed: ${errorMessage(cause)}`, { cause });
       });
-    let forget = (): void => {};
+    let removeAbortListener = (): void => {};
     const aborted = new Promise<void>((resolve) => {
-      forget = onAbort(signal, resolve);
+      removeAbortListener = onAbort(signal, resolve);
     });
     const waited = waitAtMost(this.#network.clock, CREDENTIALS_MS_MAX, Promise.race([result, aborted]));
-    if ((await waited.finally(forget)) === 'late')
+    if ((await waited.finally(removeAbortListener)) === 'late')
       throw toError(`the ${name} function did not return within ${CREDENTIALS_MS_MAX / 1000} seconds`);
     signal.throwIfAborted();
     return await result;

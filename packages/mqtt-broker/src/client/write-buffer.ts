@@ -7,10 +7,11 @@ import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
 const SLAB_BYTES = 64 * 1024;
 
 export class WriteBuffer {
+  /** The memory into which packets are copied. A full one is replaced, never reused. */
   #slab: Buffer = Buffer.alloc(0);
   /** The start of the bytes in the slab that have not been taken yet. */
-  #from = 0;
-  #at = 0;
+  #chunkStart = 0;
+  #writeOffset = 0;
   /** Completed chunks that precede the bytes in the slab. */
   #chunks: Buffer[] = [];
 
@@ -44,19 +45,20 @@ export class WriteBuffer {
   }
 
   #reserve(bytes: number): number {
-    if (this.#at + bytes > this.#slab.length) {
+    if (this.#writeOffset + bytes > this.#slab.length) {
       this.#sealChunk();
       this.#slab = Buffer.allocUnsafeSlow(Math.max(SLAB_BYTES, bytes));
-      this.#from = 0;
-      this.#at = 0;
+      this.#chunkStart = 0;
+      this.#writeOffset = 0;
     }
-    const at = this.#at;
-    this.#at += bytes;
+    const at = this.#writeOffset;
+    this.#writeOffset += bytes;
     return at;
   }
 
   #sealChunk(): void {
-    if (this.#at > this.#from) this.#chunks.push(this.#slab.subarray(this.#from, this.#at));
-    this.#from = this.#at;
+    if (this.#writeOffset > this.#chunkStart)
+      this.#chunks.push(this.#slab.subarray(this.#chunkStart, this.#writeOffset));
+    this.#chunkStart = this.#writeOffset;
   }
 }

@@ -22,6 +22,7 @@ import { LARGE_BYTES } from '../protocol/frame-reader.js';
 /**
  * - `moving`: the peer has recently consumed data or answered a heartbeat.
  * - `uncertain`: it has not, but this process may be unable to read its confirmations.
+ * - `stopped`: it consumes nothing, so nobody is paused for it.
  */
 export type LinkProgress = 'moving' | 'uncertain' | 'stopped';
 
@@ -31,11 +32,13 @@ export type Forwarding = 'at once' | 'after storage';
 export class PeerBackpressure {
   readonly window = new SendWindow();
   readonly #clock: Clock;
+  /** The limit that applies while the send window does not set a lower one. */
   readonly #bytesMax: number;
   /** The bytes that the peer has not confirmed. */
   readonly #sent: BackpressureGate;
-  /** Those bytes, and the messages that will be sent once they are stored. */
+  /** The unconfirmed bytes, plus the messages that will be sent once they are stored. */
   readonly #accepted: BackpressureGate;
+  /** The number of messages above LARGE_BYTES that wait for storage. */
   #largeReservations = 0;
   #progress: LinkProgress = 'stopped';
 
@@ -76,12 +79,16 @@ export class PeerBackpressure {
     this.#accepted.add(bytes, 0);
   }
 
+  /** Stops counting bytes that add() has counted. */
   remove(bytes: number): void {
     this.#sent.remove(bytes, 0);
     this.#accepted.remove(bytes, 0);
   }
 
-  /** Counts a message that waits for storage. Most of a large one has been sent ahead. */
+  /**
+   * Counts a message that waits for storage. A large one counts only as LARGE_BYTES, because its payload is sent to the
+   * peer ahead of it.
+   */
   reserve(bytes: number): void {
     if (bytes > LARGE_BYTES) this.#largeReservations++;
     this.#accepted.add(Math.min(bytes, LARGE_BYTES), 0);

@@ -14,6 +14,7 @@ import { type AuthExchangeOwner, unexpectedAuth } from './enhanced-auth-exchange
 export type RenewLogin = (password: Buffer | undefined) => Promise<void>;
 
 interface RenewalOwner extends Pick<AuthExchangeOwner, 'sendAuth' | 'onAuthRefused'> {
+  /** The remaining lifetime of the login, if it expires. */
   readonly expiresInMs: number | undefined;
 }
 
@@ -23,6 +24,7 @@ export class PasswordRenewal {
   /** Undefined if the login cannot be renewed. */
   readonly #renew: RenewLogin | undefined;
   #state: 'idle' | 'checking' | 'closed' = 'idle';
+  /** The earliest time at which the next password may be checked. */
   #nextAtMs = 0;
 
   constructor(owner: RenewalOwner, clock: Clock, renew: RenewLogin | undefined) {

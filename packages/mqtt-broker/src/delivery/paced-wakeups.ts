@@ -11,7 +11,10 @@ export const WAKEUPS_PER_ITERATION = 32;
 export class PacedWakeups<Client> {
   readonly #clock: Pick<Clock, 'setImmediate'>;
   readonly #passOf: (client: Client) => Iterator<void>;
-  /** The clients whose pass is unfinished. `repeat`: the readers that it has visited must be woken again. */
+  /**
+   * The clients whose pass is unfinished. `repeat` means that another pass follows, because wake() was called again
+   * after some readers had been visited.
+   */
   readonly #passes = new Map<Client, 'once' | 'repeat'>();
 
   /** A pass yields after each reader, and ends early if the client has no capacity left. */

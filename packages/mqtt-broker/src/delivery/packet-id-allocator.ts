@@ -43,6 +43,7 @@ interface IdsInUse {
 
 export class PacketIdAllocator {
   readonly #inUse: IdsInUse;
+  /** The first and the last id of the session's range. */
   readonly #first: number;
   readonly #last: number;
   #next: number;
@@ -66,13 +67,13 @@ export class PacketIdAllocator {
     return this.#skipped;
   }
 
-  /** The caller must put the id in use. */
+  /** Returns a free id. The caller must add it to the ids in use. */
   allocate(): number {
     if (this.#inUse.size > this.#last - this.#first) return this.#anyFree();
     for (;;) {
       const packetId = this.#next;
       this.#next = packetId === this.#last ? this.#first : packetId + 1;
-      if (!this.#skips(packetId) && !this.#inUse.has(packetId)) return packetId;
+      if (!this.#consumeSkip(packetId) && !this.#inUse.has(packetId)) return packetId;
     }
   }
 
@@ -85,7 +86,8 @@ export class PacketIdAllocator {
     this.#skipped.add(packetId);
   }
 
-  #skips(packetId: number): boolean {
+  /** Returns whether the cycle must skip this id now. The next time, it does not. */
+  #consumeSkip(packetId: number): boolean {
     if (this.#skipped?.delete(packetId) !== true) return false;
     if (this.#skipped.size === 0) this.#skipped = undefined;
     return true;

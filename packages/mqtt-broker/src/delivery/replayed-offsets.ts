@@ -1,5 +1,6 @@
-// The QoS 2 messages that a session's replays have passed to it. A replay's cursor is committed later, so after a crash
-// only the session log can keep the replay from sending them again.
+// The QoS 2 messages that a session has received from its replays (subscriptions that read a stream from an earlier
+// point). A replay's cursor is committed later, so after a crash only the session log can keep the replay from sending
+// them again.
 
 import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
@@ -13,7 +14,9 @@ import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 const UNCOMMITTED_MAX = 65_536;
 
 export class ReplayedOffsets {
+  /** The messages that were sent before the session was restored. */
   #restored = new OffsetSets();
+  /** All sent messages that a committed cursor has not passed yet. */
   #uncommitted = new OffsetSets();
 
   constructor(restored: readonly StoredAt[] = []) {

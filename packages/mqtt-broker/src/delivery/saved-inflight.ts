@@ -4,7 +4,7 @@
 import type { StoredAt } from '../log/message-position.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 
-/** The replay that has sent a message. */
+/** The replay (a subscription that reads a stream from an earlier point) that has sent a message. */
 export interface ReplayProgress {
   /** The number of its subscription. */
   readonly subscription: number;
@@ -15,8 +15,9 @@ export interface ReplayProgress {
 /** An unacknowledged QoS 1 message. */
 export interface SavedDelivery {
   readonly packetId: number;
+  /** The shard and offset of the message. */
   readonly at: StoredAt;
-  /** Undefined for a message of a plain subscription. */
+  /** The replay that sent it, or `ended` if that replay is gone. Undefined for a message of a plain subscription. */
   readonly replay?: ReplayProgress | 'ended' | undefined;
 }
 
@@ -40,7 +41,10 @@ export function unreadParts(ranges: readonly UnreadRange[], saved: SavedInflight
     .filter(({ offset, to }) => offset < to);
 }
 
-/** Removes the offsets from `ends` on, which storage has lost and may reuse. Returns `saved` if it has none. */
+/**
+ * Removes the offsets that storage has lost and may reuse: those at or above `ends`, the log end of each shard. Returns
+ * `saved` itself if there are none.
+ */
 export function truncateSaved(saved: SavedInflight, ends: readonly number[]): SavedInflight {
   const capped = (offset: number, shard: number): number => Math.min(offset, ends[shard] ?? 0);
   const isLost = ({ at, replay }: SavedDelivery): boolean =>

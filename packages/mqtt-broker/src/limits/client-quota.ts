@@ -11,7 +11,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { QuotaAccount } from './quota-account.js';
 import type { QuotaLimit } from './quota-options.js';
 
-/** A message counts once more for this many connected subscribers. */
+/** A message is charged as one more message for each group of this many connected subscribers. */
 export const SUBSCRIBERS_PER_MESSAGE = 20;
 /**
  * After a refusal, other stored messages are refused for this long, because the client may have sent them before it saw
@@ -22,7 +22,7 @@ const REFUSAL_MS = 1000;
  * How many rate-limited messages can extend REFUSAL_MS. With the default Receive Maximum, a client has no more in
  * flight.
  */
-const FOLLOWERS_MAX = 1024;
+const EXTENSIONS_MAX = 1024;
 
 /** Who a quota applies to. The user name is verified. */
 export interface QuotaClient {
@@ -33,6 +33,7 @@ export interface QuotaClient {
 
 export interface ClientQuotaDeps {
   readonly clock: Clock;
+  /** Records that a limit has delayed or refused the client. */
   report(account: QuotaAccount, limit: QuotaLimit, client: QuotaClient): void;
 }
 
@@ -52,6 +53,7 @@ export interface MessageToStore {
   content(): number;
 }
 
+/** A recent refusal by `stored_per_day`, which later stored messages must not overtake. */
 interface Refusal {
   readonly account: QuotaAccount;
   /**
@@ -59,8 +61,10 @@ interface Refusal {
    * connection ends.
    */
   readonly content: number | undefined;
+  /** Until when other stored messages are refused, if `content` is set. */
   untilMs: number;
-  followers: number;
+  /** How many delayed messages have asked to extend `untilMs`. */
+  extensions: number;
 }
 
 export class ClientQuota {
@@ -97,6 +101,7 @@ export class ClientQuota {
     const nowMs = this.#deps.clock.now();
     let longest: QuotaDelay | undefined;
     for (const account of this.accounts) {
+      // Charging 0 only returns the time until the existing debt is repaid.
       const forMessages = account.messages?.charge(0, nowMs) ?? 0;
       const ms = Math.max(forMessages, account.byteDelayMs(this.client.clientId, size, nowMs));
       if (ms > (longest?.ms ?? 0))
@@ -112,7 +117,7 @@ export class ClientQuota {
    */
   onDelayed(ms: number): void {
     const refusal = this.#refusal;
-    if (refusal !== undefined && refusal.followers++ < FOLLOWERS_MAX) refusal.untilMs += ms;
+    if (refusal !== undefined && refusal.extensions++ < EXTENSIONS_MAX) refusal.untilMs += ms;
   }
 
   charge(count: number, size: number): void {
@@ -143,7 +148,7 @@ export class ClientQuota {
       // A message that can never fit has no retry to overtake.
       if (retry === 'after reconnecting' || (retry !== 'never' && bytes <= stored.amount)) {
         const content = retry === 'on this connection' ? message.content() : undefined;
-        this.#refusal = { account, content, untilMs: clock.now() + REFUSAL_MS, followers: 0 };
+        this.#refusal = { account, content, untilMs: clock.now() + REFUSAL_MS, extensions: 0 };
       }
       return this.#refuse(account, bytes);
     }

@@ -8,6 +8,7 @@ const OTHERS_SHARE = 0.9;
  * that debt. The account's other clients only share a bucket of their own.
  */
 export class LargeMessageDebt {
+  /** The bucket for the account's messages that are not large. */
   readonly others: TokenBucket;
   /**
    * By client id, when its large message is repaid. The map is bounded, because each entry adds more than a second of

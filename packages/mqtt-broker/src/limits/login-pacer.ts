@@ -27,8 +27,10 @@ export type RequestCredits = (grant: () => void) => void;
 /** The number of connections that one process may pass to the broker now. */
 export class LoginAllowance {
   readonly #request: RequestCredits;
+  /** The callbacks that wait for the next grant. */
   readonly #waiting: (() => void)[] = [];
   #credits = CREDITS_MAX;
+  /** All credits spent so far. */
   #spent = 0;
 
   constructor(request: RequestCredits) {
@@ -68,10 +70,11 @@ export class LoginPacer {
   readonly #deps: LoginPacerDeps;
   /** Each process has at most two requests here. */
   readonly #requests = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
+  /** The logins that are claiming their sessions. */
   readonly #claims: RecentWork;
   #isScheduled = false;
   /** Set while requests wait for the congestion to end. */
-  #interval: Timer | undefined;
+  #congestionTimer: Timer | undefined;
 
   constructor(deps: LoginPacerDeps) {
     this.#deps = deps;
@@ -99,12 +102,12 @@ export class LoginPacer {
     const { clock, closeQueue } = this.#deps;
     this.#isScheduled = false;
     if (closeQueue.length === 0 && this.#claims.count < CLAIMS_MAX) this.#grant();
-    else this.#interval ??= clock.setTimer(CONGESTED_INTERVAL_MS, () => this.#grant());
+    else this.#congestionTimer ??= clock.setTimer(CONGESTED_INTERVAL_MS, () => this.#grant());
   };
 
   #grant(): void {
-    this.#interval?.cancel();
-    this.#interval = undefined;
+    this.#congestionTimer?.cancel();
+    this.#congestionTimer = undefined;
     this.#requests.shift()?.();
     this.#schedule();
   }

@@ -2,12 +2,13 @@
 
 import { checkOption, MqttError } from '../protocol/errors.js';
 
-/** A match tries every pattern with a wildcard. */
+/** The limit on patterns with a wildcard, because each of them is tried for every name. */
 const WILDCARDS_MAX = 100;
 
 export interface NamePatterns {
+  /** The patterns without a wildcard. */
   readonly exact: ReadonlySet<string>;
-  /** The text around the wildcards of each other pattern. */
+  /** The patterns with a wildcard, each split at its `*`. */
   readonly wildcards: readonly (readonly string[])[];
 }
 

@@ -25,10 +25,12 @@ const WILL_LOCKOUT_SECONDS = 570;
  * a small part can be spent without it. That part counts as spent at the next reading, which errs on the strict side.
  */
 export class Allowance {
+  /** The amount per period, which is also the capacity of the bucket. */
   readonly amount: number;
   /** The amount that callers may spend by subtracting from this field, without calling charge(). */
   unchecked = 0;
-  #granted = 0;
+  /** The difference to `unchecked` is what callers have spent since. */
+  #uncheckedAtLastCharge = 0;
   readonly #bucket: TokenBucket;
   readonly #rate = new MessageRate();
   readonly #sinceMs: number;
@@ -41,12 +43,12 @@ export class Allowance {
 
   /** Takes the amount, even if it overdraws the bucket. Returns the milliseconds until any debt is repaid. */
   charge(amount: number, nowMs: number): number {
-    const spent = this.#granted - this.unchecked + amount;
+    const spent = this.#uncheckedAtLastCharge - this.unchecked + amount;
     const debtMs = this.#bucket.charge(spent, nowMs);
     if (spent > 0) this.#rate.add(spent, nowMs);
     const available = Math.min(this.#bucket.tokens, this.amount * UNCHECKED_SHARE, UNCHECKED_MAX);
-    this.#granted = Math.max(0, available) | 0;
-    this.unchecked = this.#granted;
+    this.#uncheckedAtLastCharge = Math.max(0, available) | 0;
+    this.unchecked = this.#uncheckedAtLastCharge;
     return debtMs;
   }
 
@@ -97,13 +99,15 @@ export class QuotaAccount {
   readonly key: string;
   readonly name: string;
   quota: Quota;
+  /** The buckets of `messages_per_second`, `bytes_per_second` and `stored_per_day`, if the quota has those limits. */
   messages: Allowance | undefined;
   bytes: Allowance | undefined;
   stored: Allowance | undefined;
   /** Persistent sessions. They are counted only if the quota limits them. */
   sessions = 0;
-  /** The connections by client id. There are two while one takes over from another. */
+  /** The number of connections by client id. It is 2 while one takes over from another. */
   #clients: Map<string, number> | undefined;
+  /** For each limit, the first and the latest time of its current run of delays or refusals. */
   #exceeded: Partial<Record<QuotaLimit, { readonly sinceMs: number; lastMs: number }>> | undefined;
 
   #largeDebt: LargeMessageDebt | undefined;
@@ -153,6 +157,7 @@ export class QuotaAccount {
     stored.charge(Math.max(0, Math.min(size, stored.remaining(nowMs) + debtMax)), nowMs);
   }
 
+  /** Whether a client may connect with a will: the debt of `stored_per_day` is at most one day's amount. */
   admitsWill(nowMs: number): boolean {
     return this.stored === undefined || this.stored.remaining(nowMs) >= -this.stored.amount;
   }
@@ -178,7 +183,9 @@ export class QuotaAccount {
     if (this.#clients.size === 0) this.#clients = undefined;
   }
 
-  /** Returns the used part of the emptiest bucket. At 0, an idle account is as good as a new one. */
+  /**
+   * Returns the used fraction of the most used bucket. At 0, an idle account can be dropped without losing anything.
+   */
   depletion(nowMs: number): number {
     const partOf = (one: Allowance | undefined) => (one === undefined ? 0 : 1 - one.remaining(nowMs) / one.amount);
     return Math.max(partOf(this.messages), partOf(this.bytes), partOf(this.stored));

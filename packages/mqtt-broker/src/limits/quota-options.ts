@@ -51,10 +51,15 @@ export interface Quota {
   readonly limits: Readonly<Partial<Record<QuotaLimit, number>>>;
 }
 
-/** Each CONNECT tries every quota. */
+/** The number of quotas is limited, because each CONNECT is compared with all of them. */
 const QUOTAS_MAX = 64;
-const NAMES: readonly string[] = ['users', 'except', 'per', ...Object.values(LIMITS).map(({ option }) => option)];
-const CLAIM = 'claim.';
+const OPTION_NAMES: readonly string[] = [
+  'users',
+  'except',
+  'per',
+  ...Object.values(LIMITS).map(({ option }) => option),
+];
+const CLAIM_PREFIX = 'claim.';
 
 const invalid = (problem: string): MqttError => new MqttError('INVALID_OPTION', problem);
 
@@ -82,9 +87,11 @@ function resolveQuota(name: string, options: QuotaOptions, claims: readonly stri
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(name))
     throw invalid(`the quota name "${name}" must have 1 to 64 characters from A-Z a-z 0-9 _ -`);
   const path = `quotas.${name}`;
-  const unknown = Object.keys(checkOption.object(path, options)).find((key) => !NAMES.includes(key));
+  const unknown = Object.keys(checkOption.object(path, options)).find((key) => !OPTION_NAMES.includes(key));
   if (unknown !== undefined)
-    throw invalid(`${path}.${unknown} is not an option: expected ${nearestKey(unknown, NAMES) ?? NAMES.join(', ')}`);
+    throw invalid(
+      `${path}.${unknown} is not an option: expected ${nearestKey(unknown, OPTION_NAMES) ?? OPTION_NAMES.join(', ')}`,
+    );
   const { users = ['*'], except = [], per = 'user' } = options;
   const claim = claimOfPer(checkOption.string(`${path}.per`, per));
   if (!claim && !['user', 'client', 'all'].includes(per))
@@ -106,8 +113,8 @@ function resolveQuota(name: string, options: QuotaOptions, claims: readonly stri
 
 /** Returns the name of the claim in `claim.NAME`. */
 export const claimOfPer = (per: string): string | undefined =>
-  per.startsWith(CLAIM) ? per.slice(CLAIM.length) : undefined;
+  per.startsWith(CLAIM_PREFIX) ? per.slice(CLAIM_PREFIX.length) : undefined;
 
-/** The name of an anonymous client is empty. */
+/** Whether the quota applies to this user. The name of an anonymous client is empty. */
 export const selects = ({ users, except }: Quota, username: string): boolean =>
   matchesAny(users, username) && !matchesAny(except, username);

@@ -18,8 +18,8 @@ import { claimOfPer, isRate, QUOTA_LIMITS, type Quota, type QuotaLimit, selects 
 
 /** Beyond this many accounts without clients, those that have used least are dropped. */
 export const IDLE_ACCOUNTS_MAX = 100_000;
-/** The idle accounts that are examined for each new one. */
-const SWEEP = 8;
+/** How many idle accounts are examined for removal each time that another account becomes idle. */
+const SWEEP_ACCOUNTS = 8;
 /** A client id can have 65,535 bytes. A longer name than this ends with a digest. */
 const NAME_LENGTH_MAX = 128;
 
@@ -64,18 +64,20 @@ interface ActiveQuota {
   readonly exceeded: Map<QuotaLimit, { count: number; lastMs: number }>;
 }
 
-const NONE: readonly QuotaAccount[] = [];
+const NO_ACCOUNTS: readonly QuotaAccount[] = [];
 
 export class QuotaTable implements ClientQuotaDeps {
   readonly clock: Clock;
   readonly #deps: QuotaTableDeps;
   #quotas = new Map<string, ActiveQuota>();
+  /** Whether any quota has `max_sessions`. */
   #limitsSessions = false;
   /** The sessions that count in some account. */
   readonly #sessions = new Map<QuotaSession, readonly QuotaAccount[]>();
+  /** The accounts without connections and sessions, which are kept until their buckets have refilled. */
   readonly #idle = new Set<QuotaAccount>();
   /** The position of the sweep through `#idle`. It restarts at the end. */
-  #hand = this.#idle.values();
+  #sweepCursor = this.#idle.values();
   /** Returns all sessions of the broker. */
   sessions: () => Iterable<QuotaSession> = () => [];
 
@@ -115,8 +117,8 @@ export class QuotaTable implements ClientQuotaDeps {
   }
 
   /**
-   * Counts a new or renewed login. The caller must call leave() later. Returns undefined if no quota selects it.
-   * Errors: QUOTA_EXCEEDED.
+   * Counts a new or renewed login. For a renewal, `joined` is the earlier result. The caller must call leave() later.
+   * Returns undefined if no quota selects the client. Errors: QUOTA_EXCEEDED.
    */
   join(client: QuotaClient, joined?: ClientQuota): ClientQuota | undefined {
     if (this.#quotas.size === 0) return joined;
@@ -140,7 +142,7 @@ export class QuotaTable implements ClientQuotaDeps {
       account.countConnection(joined.client.clientId, -1);
       this.#release(account);
     }
-    joined.accounts = NONE;
+    joined.accounts = NO_ACCOUNTS;
   }
 
   /** Refuses a CONNECT with a will, in a way that makes clients retry, while an account is far in debt. */
@@ -171,7 +173,7 @@ export class QuotaTable implements ClientQuotaDeps {
   /** Checks that a client may create a persistent session, in place of `replaced`. Errors: QUOTA_EXCEEDED. */
   checkNewSession(client: QuotaClient, replaced?: QuotaSession): void {
     if (!this.#limitsSessions) return;
-    const freed = (replaced && this.#sessions.get(replaced)) ?? NONE;
+    const freed = (replaced && this.#sessions.get(replaced)) ?? NO_ACCOUNTS;
     for (const account of this.#existingAccounts(client, 'max_sessions'))
       if (!freed.includes(account)) this.#checkRoom(account, 'max_sessions', client);
   }
@@ -179,7 +181,7 @@ export class QuotaTable implements ClientQuotaDeps {
   /** Counts a session for its current user and claims, even above a limit. May be repeated. */
   countSession(session: QuotaSession): void {
     if (session.lifetime !== 'durable') return;
-    const accounts = this.#limitsSessions ? this.#open(session, 'max_sessions') : NONE;
+    const accounts = this.#limitsSessions ? this.#open(session, 'max_sessions') : NO_ACCOUNTS;
     for (const account of accounts) account.sessions++;
     this.forgetSession(session);
     if (accounts.length > 0) this.#sessions.set(session, accounts);
@@ -187,7 +189,7 @@ export class QuotaTable implements ClientQuotaDeps {
 
   forgetSession(session: QuotaSession): void {
     if (this.#sessions.size === 0) return;
-    for (const account of this.#sessions.get(session) ?? NONE) {
+    for (const account of this.#sessions.get(session) ?? NO_ACCOUNTS) {
       account.sessions--;
       assert(account.sessions >= 0, 'the session count must not be negative');
       this.#release(account);
@@ -230,7 +232,7 @@ export class QuotaTable implements ClientQuotaDeps {
     let total = 0;
     const offsetMs = this.clock.wallTime() - this.clock.now();
     for (const [name, { accounts }] of this.#quotas) {
-      if (name !== (quota ?? name)) continue;
+      if (name !== (quota ?? name)) continue; // without `quota`, all quotas are listed
       await forEachTimeSliced(this.clock, accounts.values(), (account) => {
         const nowMs = this.clock.now();
         const searched = account.quota.per === 'all' ? name : account.name;
@@ -292,7 +294,8 @@ export class QuotaTable implements ClientQuotaDeps {
     const { per } = quota;
     const claim = claimOfPer(per);
     const value = claim === undefined || !loginPermissions ? '' : this.#deps.claimOf(loginPermissions, claim);
-    const name = shortened(per === 'user' ? username : per === 'client' ? clientId : (value ?? ''));
+    const clientIdOrClaim = per === 'client' ? clientId : (value ?? '');
+    const name = shortened(per === 'user' ? username : clientIdOrClaim);
     return { name, key: per === 'client' ? `${name}\0${shortened(username)}` : name }; // no client id contains NUL
   }
 
@@ -332,17 +335,19 @@ export class QuotaTable implements ClientQuotaDeps {
     return active?.accounts.get(account.key) === account ? active : undefined;
   }
 
+  /** Drops an account that has no clients left, or keeps it among the idle ones if it has used something. */
   #release(account: QuotaAccount): void {
     const nowMs = this.clock.now();
     if (!account.isIdle || this.#activeOf(account) === undefined || this.#dropIfUnused(account, nowMs)) return;
     this.#idle.add(account);
-    let fullest = account;
-    for (let i = 0; i < SWEEP; i++) {
-      const { done, value: other } = this.#hand.next();
-      if (done === true) this.#hand = this.#idle.values();
-      else if (!this.#dropIfUnused(other, nowMs) && other.depletion(nowMs) < fullest.depletion(nowMs)) fullest = other;
+    let leastUsed = account;
+    for (let i = 0; i < SWEEP_ACCOUNTS; i++) {
+      const { done, value: other } = this.#sweepCursor.next();
+      if (done === true) this.#sweepCursor = this.#idle.values();
+      else if (!this.#dropIfUnused(other, nowMs) && other.depletion(nowMs) < leastUsed.depletion(nowMs))
+        leastUsed = other;
     }
-    if (this.#idle.size > IDLE_ACCOUNTS_MAX) this.#drop(fullest);
+    if (this.#idle.size > IDLE_ACCOUNTS_MAX) this.#drop(leastUsed);
     assert(this.#idle.size <= IDLE_ACCOUNTS_MAX, 'idle accounts must stay bounded');
   }
 
@@ -367,6 +372,7 @@ function shortened(name: string): string {
   return Buffer.from(`${name.slice(0, NAME_LENGTH_MAX)}…${digest}`).toString(); // a slice would retain the whole name
 }
 
+/** The used fraction of a limit. An exceeded limit ranks above any fraction. */
 const urgencyOf = (usage: LimitUsage | undefined): number =>
   usage === undefined ? 0 : usage.used / usage.allowed + (usage.exceededSinceMs === undefined ? 0 : 1e9);
 

@@ -12,6 +12,7 @@ export class RecentWork {
   /** The unfinished operations that began in this period and in the one before. */
   #current = { count: 0 };
   #previous = { count: 0 };
+  /** The number of the current period, counted from the clock's zero. */
   #period = 0;
 
   constructor(clock: Clock, onEnded: () => void) {

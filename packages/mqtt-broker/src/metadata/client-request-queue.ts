@@ -1,8 +1,10 @@
-// Limits the metadata requests that clients cause per topic filter: for share groups, replays and exclusive filters.
+// Limits the concurrent metadata requests that MQTT clients cause. Some kinds of subscription need a request for each
+// topic filter: shared ones, replays (which read a stream from an earlier point), and exclusive ones (which only one
+// client may have at a time).
 //
-// One packet may have 8,192 filters, but the node's metadata client rejects requests beyond 1,024, including those of
-// other clients. Session records use up to 512 of them (session-store.ts), and this queue 256. One client gets half of
-// that, and waiting clients take turns. A client's requests start in the order of their submission.
+// One packet may have 8,192 filters, but a node can have only 1,024 metadata requests in flight. Further ones are
+// rejected, whoever has caused them. Session records use up to 512 (session-store.ts), and this queue 256. One MQTT
+// client gets half of that, and waiting clients take turns. A client's requests start in the order of their submission.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 
@@ -28,14 +30,14 @@ export class ClientRequestQueue {
     else
       await new Promise<void>((start) => {
         client.waiting.push(start);
-        this.#enlist(client);
+        this.#markIfReady(client);
       });
     try {
       return await request();
     } finally {
       this.#count(client, -1);
       if (client.running + client.waiting.length === 0) this.#clients.delete(clientId);
-      this.#enlist(client);
+      this.#markIfReady(client);
       this.#startNext();
     }
   }
@@ -45,7 +47,7 @@ export class ClientRequestQueue {
     this.#running += change;
   }
 
-  #enlist(client: ClientRequests): void {
+  #markIfReady(client: ClientRequests): void {
     if (client.waiting.length > 0 && client.running < REQUESTS_MAX.client) this.#ready.add(client);
   }
 
@@ -55,6 +57,6 @@ export class ClientRequestQueue {
     this.#ready.delete(client);
     this.#count(client, 1);
     client.waiting.shift()?.();
-    this.#enlist(client);
+    this.#markIfReady(client);
   }
 }

@@ -1,5 +1,5 @@
-// Validates a message that an application publishes like that of a client. A malformed message would disconnect every
-// client that receives it, including later subscribers if it is retained.
+// Validates a message that an application publishes, by the same rules as a client's message. A malformed message would
+// disconnect every client that receives it, including later subscribers if it is retained.
 
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { isUint8Array } from 'node:util/types';
@@ -31,7 +31,7 @@ export interface ApplicationMessage {
 const PAYLOAD_BYTES_MAX = VARIABLE_BYTE_INTEGER_MAX - (TEXT_BYTES_MAX + 2);
 const EXPIRY_SECONDS_MAX = 0xffff_ffff;
 /** Characters that are also rejected in strings from clients (protocol/decode-utf8.ts). */
-const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
+const FORBIDDEN_CHARACTERS = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
 
 /** What MQTT allows. A broker may allow less. */
 export const WIRE_LIMITS: TopicLimits = { bytesMax: 65_535, levelsMax: 65_535 };
@@ -71,7 +71,7 @@ export function checkedMessage(message: ApplicationMessage, limits: TopicLimits)
 }
 
 const FIELDS = ['topicName', 'payload', 'qos', 'retain', 'properties', 'messageExpiryInterval'];
-/** For the options of other brokers and job queues. */
+/** Advice for fields that users know from other brokers and job queues, by field name. */
 const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ['topic', 'use topicName'],
   ['delay', 'publish to $delayed/SECONDS/TOPIC'],
@@ -125,7 +125,7 @@ export function canBeSent(properties: Properties | undefined): boolean {
 }
 
 export const whyUnwanted = (text: string): string | undefined =>
-  UNWANTED.test(text) ? 'it contains a control character or an unpaired surrogate' : undefined;
+  FORBIDDEN_CHARACTERS.test(text) ? 'it contains a control character or an unpaired surrogate' : undefined;
 
 /** Formats a value for an error message, truncated to 100 characters. */
 export function shown(value: unknown): string {

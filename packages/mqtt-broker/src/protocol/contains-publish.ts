@@ -1,3 +1,4 @@
+/** Packet types, which are the high four bits of a packet's first byte. */
 const CONNECT = 1;
 const PUBLISH = 3;
 const LENGTH_BYTES_MAX = 4;
@@ -12,6 +13,7 @@ export function containsPublish(bytes: Buffer): boolean {
   if ((bytes[0] ?? 0) >> 4 !== CONNECT) return false;
   for (let at = 0, packets = 0; at < bytes.length && packets < PACKETS_MAX; packets++) {
     if (bytes.readUInt8(at++) >> 4 === PUBLISH) return true;
+    // Skip the packet. Its remaining length is a variable byte integer.
     let length = 0;
     for (let digit = 0; digit < LENGTH_BYTES_MAX; digit++) {
       const byte = bytes[at++] ?? 0;

@@ -25,12 +25,15 @@ export const MAX_INFLIGHT = 'max-inflight';
 /** The last user properties of a job, in this order. A stock client's jobs have at most the first two. */
 export const JOB_PROPERTIES = ['job-id', 'attempt', 'ack-timeout-ms'] as const;
 
+/** The reason codes that have a special meaning for a worker. */
 export const WORKER_CODES = {
-  /** In SUBACK. */
+  /** In SUBACK: no queue has this name. */
   undeclared: ReasonCode.implementationSpecificError,
+  /** In SUBACK: the subscription does not fit the queue, for example its filter. */
   conflict: ReasonCode.topicFilterInvalid,
-  /** In PUBACK. */
+  /** In PUBACK: the job has failed, and may be tried again. */
   retryable: ReasonCode.unspecifiedError,
+  /** In PUBACK: the job has failed, and must not be tried again. */
   permanent: ReasonCode.payloadFormatInvalid,
 } as const;
 

@@ -10,6 +10,7 @@ const DELAYED_PRODUCER = /^mqtt\/[^/]+\/delayed\//;
 
 export const delayedProducerId = (tenant: string, key: string): string => `mqtt/${tenant}/delayed/${key}`;
 
+/** Returns the append priority `reclaim`, which may use the disk reserve, if every message replaces a stored one. */
 export const reservePriorityOf = (publications: readonly PendingPublish[]): 'reclaim' | undefined =>
   publications.every(replacesStored) ? 'reclaim' : undefined;
 

@@ -12,7 +12,7 @@ import type { LinkToClient } from '../session/session.js';
 /** The fixed part of a record (log/stored-message.ts). */
 const HEADER_BYTES = 14;
 
-type Sized = Parameters<typeof messageBytes>[0];
+type MeasurableMessage = Parameters<typeof messageBytes>[0];
 
 /** The records that a message needs: one in a log, and one as a retained message. */
 export interface Records {
@@ -20,13 +20,13 @@ export interface Records {
   retained: boolean;
 }
 
-const recordBytes = (clientId: string, message: Sized): number =>
+const recordBytes = (clientId: string, message: MeasurableMessage): number =>
   HEADER_BYTES + utf8Bytes(clientId) + messageBytes(message);
 
-const countOf = ({ logged, retained }: Records): number => (logged ? 1 : 0) + (retained ? 1 : 0);
+const recordCount = ({ logged, retained }: Records): number => (logged ? 1 : 0) + (retained ? 1 : 0);
 
-export const storedBytes = (clientId: string, message: Sized, records: Records): number =>
-  countOf(records) * recordBytes(clientId, message);
+export const storedBytes = (clientId: string, message: MeasurableMessage, records: Records): number =>
+  recordCount(records) * recordBytes(clientId, message);
 
 /** What a message costs. A record that is certainly not stored is refunded. */
 export class StorageCharge {
@@ -35,7 +35,7 @@ export class StorageCharge {
   readonly #recordBytes: number;
   readonly #records: Records;
 
-  constructor(quota: ClientQuota, message: Sized, records: Records) {
+  constructor(quota: ClientQuota, message: MeasurableMessage, records: Records) {
     this.#quota = quota;
     this.#accounts = quota.accounts;
     this.#recordBytes = recordBytes(quota.client.clientId, message);
@@ -60,7 +60,7 @@ export class StorageCharge {
     return this.#quota.chargeStorage({ bytes: this.#bytes, retry: 'never', content: () => 0 }) === undefined;
   }
 
-  /** `error` is the failure of the write, if there was one. */
+  /** Refunds a record that was not stored. Does nothing if `error`, the failure of its write, leaves that uncertain. */
   refund(record: keyof Records | 'all', error?: unknown): void {
     if (mayBeApplied(error)) return;
     const before = this.#bytes;
@@ -70,6 +70,6 @@ export class StorageCharge {
   }
 
   get #bytes(): number {
-    return countOf(this.#records) * this.#recordBytes;
+    return recordCount(this.#records) * this.#recordBytes;
   }
 }

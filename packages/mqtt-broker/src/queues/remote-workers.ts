@@ -48,6 +48,7 @@ export class RemoteWorkers {
     return undefined;
   }
 
+  /** Tells a worker how many jobs it may hold. Returns undefined for another client. */
   subackProperties({ remoteWorker }: SessionPort): Properties | undefined {
     if (remoteWorker?.queue === undefined) return undefined;
     const { sharePolicies, options } = this.#deps;

@@ -4,8 +4,8 @@
 //
 //   - Held messages keep their order across QoS levels. A stored one is also unread in its session, so that a
 //     disconnect or a crash loses nothing.
-//   - When the held messages reach the fraction PASS_AT of a time or memory limit, they stop waiting for the retained
-//     messages. They still leave in order, after the session's queue.
+//   - When the held messages reach the fraction STOP_WAITING_AT of a time or memory limit, they stop waiting for the
+//     retained messages. They still leave in order, after the session's queue.
 //   - At the full limit, the client is treated like any slow client: all held messages are released to normal delivery,
 //     where QoS 0 messages can overtake queued ones.
 
@@ -20,9 +20,12 @@ import type { ActiveSubscription, Session } from '../session/session.js';
 import { isQoS0, type LiveMessage, needsQueue } from './live-message.js';
 import type { ReadWait } from './read-waits.js';
 
-/** `queueShare` leaves a clean session's queue enough space to pause publishers before it drops a message. */
+/**
+ * The limits on one session's held messages. `queueShare` is the fraction of a clean session's queue limit that they
+ * may need. It leaves that queue enough space to pause publishers before it drops a message.
+ */
 const LIMITS = { waitMs: 3000, bytes: 6 * MiB, queueShare: 0.75 } as const;
-const PASS_AT = 2 / 3;
+const STOP_WAITING_AT = 2 / 3;
 /** The memory of a held message, besides its content. */
 const ENTRY_BYTES = 384;
 
@@ -40,11 +43,12 @@ export class Position {
   readonly waits = new Map<string, ReadWait>();
   /** By filter, the reads that wait for the messages before this position. */
   readonly reads = new Map<string, Read>();
-  /** Whether the retained store has every change from before the position. */
+  /** Whether the retained store has every change from before the position. Undefined until that is known. */
   isSettled: boolean | undefined;
 }
 
 interface Held extends LiveMessage {
+  /** When it began to be held. */
   readonly sinceMs: number;
   readonly bytes: number;
 }
@@ -80,7 +84,7 @@ export class HeldMessages {
   /** Where the session's queue ended when holding began. The first entry waits until the queue is sent up to here. */
   #queueEnd: QueueEnd = [];
   /** The held messages that have the RETAIN flag, by topic. */
-  readonly #changes = new Map<string, OutgoingMessage[]>();
+  readonly #retainedChanges = new Map<string, OutgoingMessage[]>();
   #bytes = 0;
   /** What the held messages would add to the queue of a clean session. */
   readonly #toQueue = { messages: 0, bytes: 0 };
@@ -98,7 +102,10 @@ export class HeldMessages {
     return this.#entries.length === 0;
   }
 
-  /** Whether every change that the retained store is still writing is held, so that the client cannot have it. */
+  /**
+   * Whether every retained message or deletion that the retained store is still writing is held here, so that the
+   * client cannot have received it.
+   */
   get holdsAllChanges(): boolean {
     const [first] = this.#entries;
     return first instanceof Position && first.isSettled === true;
@@ -108,8 +115,9 @@ export class HeldMessages {
     return this.#entries.filter(isHeld);
   }
 
+  /** Returns the oldest held message of the topic that has the RETAIN flag. */
   firstChangeOf(topicName: string): OutgoingMessage | undefined {
-    return this.#changes.get(topicName)?.[0];
+    return this.#retainedChanges.get(topicName)?.[0];
   }
 
   has(position: Position): boolean {
@@ -126,7 +134,7 @@ export class HeldMessages {
     return position;
   }
 
-  /** The caller must call resolve(). */
+  /** Returns a position for a SUBSCRIBE, which later messages may not pass. The caller must call resolve(). */
   reserve(waits: ReadonlyMap<string, ReadWait>): Position {
     const position = this.append();
     for (const [filter, wait] of waits) position.waits.set(filter, wait);
@@ -135,6 +143,7 @@ export class HeldMessages {
     return position;
   }
 
+  /** Records that the retained messages of one SUBSCRIBE at this position are known. */
   resolve(position: Position, known: { isSettled: boolean | undefined; logEnds: QueueEnd | undefined }): void {
     position.pending--;
     if (known.isSettled !== undefined && position.isSettled !== false) position.isSettled = known.isSettled;
@@ -174,13 +183,13 @@ export class HeldMessages {
     if (this.isEmpty) return false;
     const { message, terms, at } = live;
     const entry = { ...live, sinceMs: this.#deps.clock.now(), bytes: message.heldBytes + ENTRY_BYTES };
-    this.#enforce(() => this.#usageWith(entry));
+    this.#enforceLimits(() => this.#usageWith(entry));
     if (this.isEmpty) return false;
     message.own();
     if (at !== undefined) this.#session.delivery.deliverStored(message, terms, at);
     this.#entries.push(entry);
     this.#count(entry, 1);
-    this.#timer ??= this.#deps.clock.setTimer(LIMITS.waitMs * PASS_AT, () => this.#onTimer());
+    this.#timer ??= this.#deps.clock.setTimer(LIMITS.waitMs * STOP_WAITING_AT, () => this.#onTimer());
     return true;
   }
 
@@ -207,13 +216,14 @@ export class HeldMessages {
     const { clock } = this.#deps;
     const waitedMs = () => clock.now() - (this.#entries.find(isHeld)?.sinceMs ?? clock.now());
     this.#timer = undefined;
-    this.#enforce(() => waitedMs() / LIMITS.waitMs);
-    const leftMs = LIMITS.waitMs * (this.#blocking.size > 0 ? PASS_AT : 1) - waitedMs();
+    this.#enforceLimits(() => waitedMs() / LIMITS.waitMs);
+    const leftMs = LIMITS.waitMs * (this.#blocking.size > 0 ? STOP_WAITING_AT : 1) - waitedMs();
     if (this.#bytes > 0) this.#timer ??= clock.setTimer(Math.max(1, leftMs), () => this.#onTimer());
   }
 
-  #enforce(usage: () => number): void {
-    if (this.#isSending || usage() < PASS_AT) return;
+  /** `usage` returns the used fraction of the nearest limit. It is called again after messages may have left. */
+  #enforceLimits(usage: () => number): void {
+    if (this.#isSending || usage() < STOP_WAITING_AT) return;
     this.#blocking.clear();
     this.#owner.onLimitReached();
     if (this.isEmpty || usage() < 1) return;
@@ -223,7 +233,7 @@ export class HeldMessages {
 
   /** Releases all messages if one has such a topic. */
   releaseIf(matches: (topicName: string) => boolean): void {
-    if (this.#entries.some((entry) => isHeld(entry) && matches(entry.message.topicName))) this.#enforce(() => 1);
+    if (this.#entries.some((entry) => isHeld(entry) && matches(entry.message.topicName))) this.#enforceLimits(() => 1);
   }
 
   releaseAll(): void {
@@ -314,6 +324,7 @@ export class HeldMessages {
     }
   }
 
+  /** Hands the reads of a position to the owner, because no held message precedes them any more. */
   #passOnReads({ reads }: Position, end: QueueEnd): void {
     for (const read of reads.values()) this.#owner.onReached(read, end);
     reads.clear();
@@ -340,11 +351,13 @@ export class HeldMessages {
     return entry;
   }
 
+  /** Lets a persistent session send its queue only up to `end`. `next` is the stored message that is due there. */
   #limitQueue(end: QueueEnd, next?: { readonly message: OutgoingMessage; readonly at: StoredAt }): void {
     this.#queueEnd = end;
     this.#session.durable?.sendOnlyBelow(end, next);
   }
 
+  /** Adds an entry to the totals and to the index of retained changes, or with -1 removes it. */
   #count(entry: Held, sign: 1 | -1): void {
     const { message, bytes } = entry;
     this.#bytes += sign * bytes;
@@ -358,11 +371,11 @@ export class HeldMessages {
       this.#toQueue.bytes += sign * (bytes - ENTRY_BYTES);
     }
     if (!message.retain) return;
-    const changes = this.#changes.get(message.topicName) ?? [];
+    const changes = this.#retainedChanges.get(message.topicName) ?? [];
     if (sign === 1) changes.push(message);
     else changes.shift();
-    if (changes.length > 0) this.#changes.set(message.topicName, changes);
-    else this.#changes.delete(message.topicName);
+    if (changes.length > 0) this.#retainedChanges.set(message.topicName, changes);
+    else this.#retainedChanges.delete(message.topicName);
   }
 }
 

@@ -3,11 +3,12 @@ import { lowerQoS } from '../delivery/effective-qos.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 
-/** A message that is dispatched to a session, as opposed to one that a subscription reads from the retained store. */
+/** A newly published message for a session, as opposed to one that a subscription reads from the retained store. */
 export interface LiveMessage {
   readonly message: OutgoingMessage;
+  /** What the session's subscriptions grant for this message, such as the maximum QoS. */
   readonly terms: SubscriptionGrant;
-  /** Set if the session reads it from the log. */
+  /** The shard and offset of the message. Set if it is stored and the session delivers it from its place in the log. */
   readonly at?: StoredAt | undefined;
 }
 

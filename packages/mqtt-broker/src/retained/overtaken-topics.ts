@@ -38,7 +38,7 @@ export class OvertakenTopics {
     return this.#topics.size === 0;
   }
 
-  /** Must be called after the message has joined the queue. */
+  /** Starts to watch the topic of a message with the RETAIN flag. Must be called after it has joined the queue. */
   watch({ topicName, retain }: OutgoingMessage): void {
     if (retain) this.#watchToQueueEnd(topicName);
   }
@@ -61,6 +61,7 @@ export class OvertakenTopics {
     }
   }
 
+  /** Sends each overtaking value again once the queued messages that it overtook have been sent. */
   repeatDue(onRepeated: (message: OutgoingMessage) => void): void {
     const session = this.#session;
     for (const [topicName, { end, overtaker }] of this.#topics) {

@@ -9,11 +9,12 @@ import type { ActiveSubscription, Session } from '../session/session.js';
 import { type LiveMessage, needsQueue } from './live-message.js';
 
 /**
- * What a read waits for. `memory`: the messages that are held, or are about to be resent. `queue`: also the unsent
- * queue.
+ * What the read of a filter's retained messages waits for. `memory`: the messages that are held (held-messages.ts), or
+ * are about to be resent. `queue`: also the session's unsent queue.
  */
 export type ReadWait = 'none' | 'memory' | 'queue';
 
+/** The subscriptions of one SUBSCRIBE. */
 export interface Subscribing {
   readonly subscriptions: readonly ActiveSubscription[];
   /** The subscriptions of the packet that replace no other, and so have no queued messages. */
@@ -37,6 +38,7 @@ export function readWaits(session: Session, subscribing: Subscribing, held: Live
   const withoutQueue = new Set(added.map(({ record }) => record.topicFilter));
   let comparisons = 0;
 
+  // An undefined topic is one that is not known, so it may match.
   const mayMatch = (filter: string, topics: ReadonlySet<string | undefined>): boolean => {
     if (topics.has(undefined) || topics.has(filter)) return true;
     if (topics.size === 0 || !/[+#]/.test(filter)) return false;

@@ -24,18 +24,22 @@ import { OvertakenTopics, type OvertakenTopicsDeps } from './overtaken-topics.js
 import { readWaits, type Subscribing } from './read-waits.js';
 import { RESENDS_END, type WaitingFor, WaitingReads } from './waiting-reads.js';
 
+/** What is known about a SUBSCRIBE once its retained messages have been looked up. */
 export interface Resolution {
   /** The subscriptions that have retained messages. */
   readonly subscriptions: readonly ActiveSubscription[];
+  /** Whether the retained store has every change from before the SUBSCRIBE. */
   readonly isSettled?: boolean;
   /** The end offset of each shard at the time of the SUBSCRIBE. Set only if peers append to the log too. */
   readonly logEnds?: QueueEnd | undefined;
 }
 
+/** Sends retained messages. A "read" sends those of one subscription. */
 export interface RetainedReads {
   begin(session: Session, subscription: ActiveSubscription): void;
   /** Returns the subscriptions of the unfinished reads, which continue when they are passed to begin(). */
   pause(session: Session): ActiveSubscription[];
+  /** Sends the retained message of a live message's topic now, if an unfinished read could send it afterwards. */
   sendAhead(session: Session, live: OutgoingMessage, waitingFor: WaitingFor): void;
   skip(session: Session, sent: OutgoingMessage, waitingFor: WaitingFor): void;
   /** Whether a read can continue. hasReads() also counts those that wait for the retained store. */
@@ -45,6 +49,7 @@ export interface RetainedReads {
 
 export interface SessionOrderDeps extends HeldMessagesDeps, OvertakenTopicsDeps {
   readonly reader: () => RetainedReads;
+  /** Called when nothing waits any more, so that the session needs no SessionOrder. */
   readonly onIdle: (session: Session) => void;
 }
 

@@ -1,4 +1,4 @@
-// Keeps a SessionOrder for each session whose retained or live messages wait for the others.
+// Keeps a SessionOrder (session-order.ts) for each session whose retained and live messages wait for each other.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { isBridge } from '../access/bridge-client-id.js';
@@ -8,7 +8,10 @@ import type { Position } from './held-messages.js';
 import type { Subscribing } from './read-waits.js';
 import { type Resolution, SessionOrder, type SessionOrderDeps } from './session-order.js';
 
-/** The waiting messages of all sessions may move to the node's queues at once, so they get a small part of that limit. */
+/**
+ * The limit on the held messages of all sessions: `bytes`, or `queueShare` of the node's limit on queued bytes if that
+ * is less. The share is small, because all held messages may move to the queues at once.
+ */
 const NODE_LIMIT = { bytes: 48 * MiB, queueShare: 1 / 8 } as const;
 
 export class SessionOrders {
@@ -24,7 +27,10 @@ export class SessionOrders {
     return this.#orders.size === 0 ? undefined : this.#orders.get(session);
   }
 
-  /** Whether a receiver may have to wait, or get the retained message first. Costs no more than asking each receiver. */
+  /**
+   * Whether a new message may have to be held for one of its receivers, or be preceded by a retained message. If
+   * checking would cost more than asking each receiver, it returns true.
+   */
   mayHold({ topicName, receivers, subscribers }: SessionMatch): boolean {
     if (this.#orders.size === 0) return false;
     if (this.#orders.size > receivers.length) return true;

@@ -11,6 +11,7 @@ export type WaitingFor = (filter: string) => ActiveSubscription[];
 
 interface WaitingRead {
   readonly subscription: ActiveSubscription;
+  /** The point up to which the queue must be sent first. */
   readonly end: QueueEnd;
 }
 
@@ -50,6 +51,7 @@ export class WaitingReads {
     this.beginDue();
   }
 
+  /** Begins the reads whose part of the queue has been sent. */
   beginDue(): void {
     for (const reads of [this.#afterResends, this.#afterQueue])
       for (const read of reads) {

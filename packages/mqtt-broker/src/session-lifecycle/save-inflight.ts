@@ -14,12 +14,15 @@ interface SaveInflightDeps {
   readonly onSaved: (session: Session) => void;
 }
 
-/** This step's share of the shutdown deadline. */
+/** How much of the shutdown deadline the saving may use. */
 const SAVE_MS_MAX = 3000;
 /** Messages and sessions per write, which amounts to a few megabytes at most. */
 const BATCH_SIZE = 32_768;
 
-/** The sessions must be offline. No snapshot may follow, because it would supersede the entries. Never rejects. */
+/**
+ * The sessions must be offline. No snapshot of the session log may follow, because it would supersede what is saved
+ * here. Never rejects.
+ */
 export async function saveInflight(sessions: Iterable<Session>, deps: SaveInflightDeps): Promise<void> {
   const { clock, logger, sessionLog, onSaved } = deps;
   const deadlineMs = clock.now() + SAVE_MS_MAX;

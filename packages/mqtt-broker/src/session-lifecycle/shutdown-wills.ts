@@ -14,7 +14,10 @@ export const WILLS_PER_BATCH = 254;
 /** A batch that takes longer waits for an unavailable service, whose timeouts must not add up. */
 const BATCH_MS_MAX = 2500;
 
-/** `prompt`: the will has not waited for others. `left`: it must not be published. */
+/**
+ * `prompt`: the will is in the first batch. `delayed`: it has waited for other wills. `left`: time has run out, so it
+ * stays in its session record and must not be published now.
+ */
 export type WillTurn = 'prompt' | 'delayed' | 'left';
 
 export class ShutdownWills {
@@ -28,11 +31,15 @@ export class ShutdownWills {
     this.#logger = logger;
   }
 
+  /** From now until publish(), defer() queues the wills. */
   collect(): void {
     this.#waiting = [];
   }
 
-  /** Runs `detach` at the will's turn. Returns undefined, and does nothing, unless wills are being collected. */
+  /**
+   * Runs `detach`, which ends a session's connection and handles its will, at the will's turn. Returns undefined, and
+   * does nothing, unless wills are being collected.
+   */
   defer(detach: (turn: WillTurn) => Promise<void>): Promise<void> | undefined {
     const waiting = this.#waiting;
     if (waiting === undefined) return undefined;
@@ -44,7 +51,7 @@ export class ShutdownWills {
     const clock = this.#clock;
     const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
-    let previous: Promise<unknown> | undefined;
+    let previousBatch: Promise<unknown> | undefined;
     let isStalled = false;
     let started = 0;
     do {
@@ -52,9 +59,9 @@ export class ShutdownWills {
       const batch = waiting.slice(started, started + WILLS_PER_BATCH).map((detach) => detach(turn));
       started += batch.length;
       if (started === waiting.length) return;
-      if (previous !== undefined && !isStalled)
-        isStalled = (await waitAtMost(clock, BATCH_MS_MAX, previous)) === 'late';
-      previous = Promise.all(batch);
+      if (previousBatch !== undefined && !isStalled)
+        isStalled = (await waitAtMost(clock, BATCH_MS_MAX, previousBatch)) === 'late';
+      previousBatch = Promise.all(batch);
       await nextTurn(clock);
     } while (clock.now() < untilMs);
     this.#logger.warn(
@@ -64,6 +71,6 @@ export class ShutdownWills {
     await forEachTimeSliced(clock, waiting.slice(started), (detach) => void detach('left'));
     // Wait for the last batch to finish. Otherwise the next start would publish it again, after so many skipped wills
     // that it could not recognize the duplicates.
-    if (!isStalled) await waitAtMost(clock, BATCH_MS_MAX, previous);
+    if (!isStalled) await waitAtMost(clock, BATCH_MS_MAX, previousBatch);
   }
 }

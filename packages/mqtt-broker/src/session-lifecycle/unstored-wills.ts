@@ -38,15 +38,17 @@ export class UnstoredWills {
     this.#sessions.delete(session);
   }
 
-  /** While writes fail, only one session is tried at a time. */
+  /** Writes the session records again until all are stored. While writes fail, only one session is tried at a time. */
   async #retry(): Promise<void> {
     this.#isRetrying = true;
     for (let hasSpace = false; this.size > 0; ) {
       if (!hasSpace) await pause(this.#clock, RETRY_MS, this.#closed);
       if (this.#closed.aborted) return;
       const writes: Promise<void>[] = [];
-      for (const session of this.#sessions)
-        if (writes.push(session.writer.save().then(() => this.delete(session))) >= (hasSpace ? BATCH_MAX : 1)) break;
+      for (const session of this.#sessions) {
+        writes.push(session.writer.save().then(() => this.delete(session)));
+        if (writes.length >= (hasSpace ? BATCH_MAX : 1)) break;
+      }
       hasSpace = (await Promise.allSettled(writes)).every(({ status }) => status === 'fulfilled');
     }
     this.#isRetrying = false;

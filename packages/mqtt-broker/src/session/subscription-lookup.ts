@@ -24,7 +24,9 @@ interface Buckets<Subscription> {
 export class SubscriptionLookup<Subscription extends Indexed> {
   /** By the filter without its prefix. */
   readonly #byFilter = new TopicTrie<Bucket<Subscription>>({ findsOverlaps: true });
+  /** By the filter that the client sent, for subscriptions whose filter a hook or plug-in has replaced. */
   readonly #byRequestedFilter = new Map<string, Bucket<Subscription>>();
+  /** The subscriptions that have inherited queued messages from an ended one, by their full filter. */
   readonly #heirs = new Map<string, Subscription>();
   #size = 0;
 

@@ -3,8 +3,10 @@ import type { InheritedJob } from './inherited-job.js';
 
 export interface AdoptedJob {
   readonly id: string;
+  /** The ordering key, such as the topic, if the group keeps the jobs of one key in order. */
   readonly key: string | undefined;
   readonly item: GroupMessage;
+  /** What the previous coordinator knew about the job. */
   readonly job: InheritedJob;
 }
 

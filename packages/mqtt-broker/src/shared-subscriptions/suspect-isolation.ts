@@ -13,12 +13,12 @@ import type { Assignment } from '../delivery/delivery-interfaces.js';
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
 export class SuspectIsolation {
-  /** The smallest `batchMax` of the suspects that keep other messages out. */
+  /** The member's current limit on messages in flight: the smallest `batchMax` of the isolated suspects. */
   batchMax = UNLIMITED;
   readonly #clock: Clock;
   readonly #onExpired: () => void;
-  /** Those suspects, each with the end of its isolation. */
-  readonly #running = new Map<Assignment, number>();
+  /** The suspects in flight that keep other messages out, each with the end of its isolation. */
+  readonly #isolatedUntilMs = new Map<Assignment, number>();
   /** The suspect that is sent next. */
   #next: { readonly suspect: Assignment; readonly untilMs: number } | undefined;
   /** Since when each message in flight has held up others. */
@@ -41,44 +41,45 @@ export class SuspectIsolation {
       this.#awaitedSinceMs.set(other, sinceMs);
       if (sinceMs + isolationMs <= nowMs) continue;
       awaited++;
-      this.#arm(sinceMs + isolationMs);
+      this.#setTimerIfEarlier(sinceMs + isolationMs);
     }
     return awaited < batchMax;
   }
 
-  /** `inflight` includes the message. */
+  /** `inflight` is the number of the member's messages in flight, including this one. */
   onSent(assignment: Assignment, inflight: number): void {
     if (this.#next?.suspect !== assignment) return;
     const { batchMax = 0, isolationMs = 0 } = assignment.monitoring ?? {};
     const isIsolated = inflight <= batchMax;
-    if (isIsolated) this.#running.set(assignment, this.#next.untilMs);
+    if (isIsolated) this.#isolatedUntilMs.set(assignment, this.#next.untilMs);
+    // A suspect that is not isolated is backdated, so that no later suspect waits for it.
     this.#awaitedSinceMs.set(assignment, this.#clock.now() - (isIsolated ? 0 : isolationMs));
     this.#next = undefined;
     this.#update();
   }
 
   onEnded(assignment: Assignment): void {
-    if (this.#running.delete(assignment)) this.#update();
+    if (this.#isolatedUntilMs.delete(assignment)) this.#update();
   }
 
   close(): void {
-    this.#running.clear();
+    this.#isolatedUntilMs.clear();
     this.#timer?.timer.cancel();
   }
 
   #update(): void {
     const nowMs = this.#clock.now();
     this.batchMax = UNLIMITED;
-    for (const [suspect, untilMs] of this.#running) {
-      if (untilMs <= nowMs) this.#running.delete(suspect);
+    for (const [suspect, untilMs] of this.#isolatedUntilMs) {
+      if (untilMs <= nowMs) this.#isolatedUntilMs.delete(suspect);
       else {
         this.batchMax = Math.min(this.batchMax, suspect.monitoring?.batchMax ?? UNLIMITED);
-        this.#arm(untilMs);
+        this.#setTimerIfEarlier(untilMs);
       }
     }
   }
 
-  #arm(dueMs: number): void {
+  #setTimerIfEarlier(dueMs: number): void {
     if (dueMs >= (this.#timer?.dueMs ?? UNLIMITED)) return;
     this.#timer?.timer.cancel();
     const timer = this.#clock.setTimer(Math.max(0, Math.ceil(dueMs - this.#clock.now())), () => {

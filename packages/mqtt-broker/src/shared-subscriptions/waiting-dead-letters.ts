@@ -18,7 +18,10 @@ export interface PendingLetter {
 
 interface WaitingDeadLettersDeps {
   readonly clock: Clock;
-  /** Rereads the message and stores its dead letter. `ended`: it needs no further attempt. Never rejects. */
+  /**
+   * Rereads the message and stores its dead letter. `ended`: it needs no further attempt. `refused`: the dead letter
+   * could not be stored. `unreadable`: the message could not be read. Never rejects.
+   */
   readonly attempt: (letter: PendingLetter) => Promise<'ended' | 'refused' | 'unreadable'>;
   /** Counts the messages that wait without their payloads in all groups. */
   readonly node: { scheduled: number };
@@ -33,7 +36,7 @@ export class WaitingDeadLetters {
   readonly #deps: WaitingDeadLettersDeps;
   /** Oldest first. */
   readonly #letters = new Set<PendingLetter>();
-  /** Those of them that are being stored. */
+  /** The letters that are being stored. */
   #batch: readonly PendingLetter[] = [];
   #isRunning = false;
 
@@ -93,7 +96,8 @@ export class WaitingDeadLetters {
       const outcomes = await Promise.all(batch.map((letter) => this.#attempt(letter)));
       this.#batch = [];
       const hasProgress = outcomes.includes('ended');
-      refusals = hasProgress ? 0 : refusals + Number(outcomes.includes('refused'));
+      if (hasProgress) refusals = 0;
+      else if (outcomes.includes('refused')) refusals++;
       lettersMax = hasProgress ? Math.min(2 * lettersMax, BATCH_MAX.letters) : 1;
     }
   }

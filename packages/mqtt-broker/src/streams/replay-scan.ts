@@ -1,4 +1,5 @@
-// Reads the history of a shard once for many replays of one session. Each would otherwise read all of it.
+// Reads the history of a shard once for many replays of one session. A replay is a subscription that reads a stream
+// from an earlier point, and each would otherwise read all of it.
 //
 // The replays that share a scan are its members. Each is at the scan's position, unless it was already further ahead.
 // If one member cannot take a message, the whole scan waits, because all members deliver to the same client. At the end
@@ -15,6 +16,7 @@ import { ReplaysByFilter } from './replays-by-filter.js';
 export interface ReplayScanDeps {
   readonly reader: CachedPageReader;
   readonly endOf: (shard: number) => number;
+  /** Whether the replay's client has capacity for a message. */
   readonly canTake: (replay: ReplayCursor) => boolean;
   readonly offer: (replay: ReplayCursor, ...read: Parameters<LogConsumer['offer']>) => 'taken' | 'refused';
   readonly onLeft: (replay: ReplayCursor, scan: ReplayScan) => void;
@@ -28,13 +30,14 @@ export class ReplayScan implements Followed, LogConsumer {
   readonly queue: string;
   readonly keepsPage = true;
   readonly shard: number;
+  /** The scan's position: the next offset to read. */
   end: number;
   readonly #deps: ReplayScanDeps;
   readonly #members = new ReplaysByFilter();
   readonly #reader: ShardReader;
   #isStarted = false;
   /** The member whose capacity decides whether to read: the last one that has refused a message, or any. */
-  #pacer: ReplayCursor | undefined;
+  #pacingMember: ReplayCursor | undefined;
 
   constructor({ consumer, session, shard, position = 0 }: ReplayCursor, deps: ReplayScanDeps) {
     this.consumer = consumer;
@@ -72,7 +75,7 @@ export class ReplayScan implements Followed, LogConsumer {
 
   onUnfollowed(replay: ReplayCursor): void {
     this.#members.delete(replay);
-    if (this.#pacer === replay) this.#pacer = undefined;
+    if (this.#pacingMember === replay) this.#pacingMember = undefined;
     if (this.isEmpty) this.close();
     this.#deps.onLeft(replay, this);
   }
@@ -92,8 +95,10 @@ export class ReplayScan implements Followed, LogConsumer {
         replay.reportIfCaughtUp();
         replay.unfollow();
       }
-    this.#pacer ??= this.#members.all.values().next().value;
-    return this.#pacer && this.#deps.canTake(this.#pacer) ? { shard: this.shard, offset: this.end, to } : undefined;
+    this.#pacingMember ??= this.#members.all.values().next().value;
+    return this.#pacingMember && this.#deps.canTake(this.#pacingMember)
+      ? { shard: this.shard, offset: this.end, to }
+      : undefined;
   }
 
   endOfRange({ offset }: UnreadRange): number | undefined {
@@ -105,7 +110,7 @@ export class ReplayScan implements Followed, LogConsumer {
     for (const replay of this.#members.matching(message.topicName)) {
       if (replay.followed !== this || replay.position !== at.offset) continue;
       if (this.#deps.offer(replay, message, at, nowMs) === 'refused') {
-        this.#pacer = replay;
+        this.#pacingMember = replay;
         return 'refused';
       }
       replay.moveTo(at.offset + 1);

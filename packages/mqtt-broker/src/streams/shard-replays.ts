@@ -1,8 +1,9 @@
-// The replays of one shard, indexed by filter, so that a new message visits only those that it concerns.
+// The replays of one shard (subscriptions that read a stream from an earlier point), indexed by filter, so that a new
+// message visits only those that it concerns.
 //
 // A replay that has caught up follows the shard. It is told the offsets of its own messages, and otherwise advances with
 // the shard. If its client is slow or offline, it later reads only those offsets. Any other replay is visited for each
-// message, unless it is parked.
+// message, unless it is parked: it lags, and something else will wake it.
 
 import type { Followed, ReplayCursor } from './replay-cursor.js';
 import { ReplaysByFilter } from './replays-by-filter.js';
@@ -14,28 +15,29 @@ export class ShardReplays implements Followed {
   readonly #replays = new ReplaysByFilter();
   readonly all: ReadonlySet<ReplayCursor> = this.#replays.all;
   /** The replays that are neither followers nor parked. */
-  readonly #visited = new Set<ReplayCursor>();
-  #reporting = this.all.values();
+  readonly #visitedForEachMessage = new Set<ReplayCursor>();
+  #reportCursor = this.all.values();
+  /** The offset after the last message that advance() has seen. */
   end = 0;
 
   add(replay: ReplayCursor): void {
     this.#replays.add(replay);
-    this.#visited.add(replay);
+    this.#visitedForEachMessage.add(replay);
   }
 
   delete(replay: ReplayCursor): void {
     replay.unfollow();
     this.#replays.delete(replay);
-    this.#visited.delete(replay);
+    this.#visitedForEachMessage.delete(replay);
   }
 
   /** Stops visiting a lagging replay that something else will wake. */
   park(replay: ReplayCursor): void {
-    this.#visited.delete(replay);
+    this.#visitedForEachMessage.delete(replay);
   }
 
   unpark(replay: ReplayCursor): void {
-    if (replay.followed === undefined) this.#visited.add(replay);
+    if (replay.followed === undefined) this.#visitedForEachMessage.add(replay);
   }
 
   onUnfollowed(replay: ReplayCursor): void {
@@ -51,10 +53,10 @@ export class ShardReplays implements Followed {
     if (offset !== this.end) for (const replay of this.all) if (replay.followed === this) replay.unfollow();
     this.end = offset;
     const due: ReplayCursor[] = [];
-    for (const replay of this.#visited)
+    for (const replay of this.#visitedForEachMessage)
       if (replay.position === offset && replay.mayFollow) {
         replay.follow(this);
-        this.#visited.delete(replay);
+        this.#visitedForEachMessage.delete(replay);
       } else due.push(replay);
     for (const replay of this.#replays.matching(topicName))
       if (replay.followed === this && replay.markUnread(offset)) due.push(replay);
@@ -64,10 +66,10 @@ export class ShardReplays implements Followed {
 
   reportProgress(): void {
     for (let left = Math.min(REPORTS_PER_MESSAGE, this.all.size); left > 0; left--) {
-      let replay = this.#reporting.next().value;
+      let replay = this.#reportCursor.next().value;
       if (replay === undefined) {
-        this.#reporting = this.all.values();
-        replay = this.#reporting.next().value;
+        this.#reportCursor = this.all.values();
+        replay = this.#reportCursor.next().value;
       }
       replay?.reportIfCaughtUp();
     }

@@ -10,16 +10,17 @@ type Offsets = EarlierGrant['since'];
 
 interface Change {
   readonly ended: readonly ActiveSubscription[];
-  /** At least those that overlap an ended subscription or have inherited before. */
+  /** The subscriptions that stay: at least those that overlap an ended one or have inherited before. */
   readonly remaining: readonly ActiveSubscription[];
-  /** By shard, the session's lowest unacknowledged offset, and the log end. */
+  /** By shard, the session's lowest unacknowledged offset. */
   readonly cursors: readonly number[];
+  /** By shard, the log end. */
   readonly ends: Offsets;
 }
 
 /**
- * Beyond these limits, the messages are discarded and recorded: the characters that one UNSUBSCRIBE compares, and
- * the stored size of a session's inherited grants, which amounts to about a thousand.
+ * `compared`: the characters of filters that one UNSUBSCRIBE may compare. `bytes`: the stored size of a session's
+ * inherited grants, enough for about a thousand. Beyond either, the messages are discarded and recorded.
  */
 const LIMITS = { compared: 4_000_000, bytes: 128 * 1024 };
 
@@ -38,11 +39,13 @@ export function inheritGrants(change: Change): Map<ActiveSubscription, readonly 
     if (kept !== undefined && kept.length !== one.record.earlier?.length) changed.set(one, kept);
     for (const grant of kept ?? []) bytes += bytesOf(grant);
   }
+  // The grants of the ended subscriptions that still cover queued messages.
   const owed = ended.flatMap((one) => grantsOf(one, ends)).filter(isQueued);
   for (const heir of remaining) {
     // At QoS 0, a subscription owes no queued message.
     const start = heir.record.qos > 0 ? heir.record.since : ends;
-    for (const grant of isQueued({ until: start }) ? owed : []) {
+    if (!isQueued({ until: start })) continue;
+    for (const grant of owed) {
       compared += grant.filter.length + heir.target.filter.length;
       if (compared > LIMITS.compared) return changed;
       const filter = intersectionOf(grant.filter, heir.target.filter);
@@ -87,4 +90,5 @@ function union(one: EarlierGrant, other: EarlierGrant): EarlierGrant {
   return { ...one, since, until };
 }
 
+/** Estimates the stored size of an inherited grant. Other grants do not count. */
 const bytesOf = ({ filter, until }: EarlierGrant): number => (filter ? filter.length + 64 + 48 * until.size : 0);

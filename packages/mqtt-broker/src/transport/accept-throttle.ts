@@ -14,6 +14,7 @@ export const THROTTLED_BACKLOG = 32;
 /** The overload has ended when no new socket has had to wait for this long. */
 export const RECOVERY_MS = 1000;
 
+/** `off`: not throttled. In the other two states the backlog is short, and `recovery` ends the throttling. */
 type State =
   | { readonly name: 'off' }
   | { readonly name: 'paused'; readonly socket: ListeningSocket }

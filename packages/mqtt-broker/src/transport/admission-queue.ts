@@ -15,9 +15,10 @@ import { connectTimedOut } from '../limits/refused-connection-log.js';
 import type { AcceptThrottle } from './accept-throttle.js';
 
 /** Sockets that start per event-loop iteration, so that connected clients are served in between. */
-const BATCH = 8;
+const BATCH_SOCKETS = 8;
 /** Under backpressure, a batch still starts at this interval: the queued logins may be those of another listener. */
 const BACKPRESSURE_INTERVAL_MS = 250;
+/** How long a socket may still wait after it has yielded. Then it is closed. */
 const YIELDING_MS_MAX = 60_000;
 
 export interface WaitingSocket {
@@ -26,6 +27,7 @@ export interface WaitingSocket {
   close(why?: string): void;
 }
 
+/** A socket's place in the queue. */
 export interface Place {
   /** Called when bytes have arrived. */
   onBytes(): void;
@@ -35,11 +37,13 @@ export interface Place {
 
 interface AdmissionQueueDeps {
   readonly clock: Clock;
-  /** The time for a socket's first bytes, and what they are, for the log. */
+  /** How long a socket may take to send its first bytes. */
   readonly timeoutMs: number;
+  /** What those bytes are, as text for the log. */
   readonly awaited: string;
+  /** The wait after which a socket lets newer ones go first. */
   readonly yieldAfterMs: number;
-  /** Default: unlimited. */
+  /** The credits of which each started socket spends one (limits/login-pacer.ts). Default: unlimited. */
   readonly allowance?: LoginAllowance | undefined;
   readonly backpressure?: LoginBackpressure | undefined;
   readonly throttle?: AcceptThrottle | undefined;
@@ -48,7 +52,7 @@ interface AdmissionQueueDeps {
 interface Entry {
   readonly socket: WaitingSocket;
   timer: Timer;
-  /** When its first bytes arrived. Only then is it in the list. */
+  /** When its first bytes arrived. Only then is it in the list that `older` and `newer` link. */
   sinceMs: number | undefined;
   older: Entry | undefined;
   newer: Entry | undefined;
@@ -159,7 +163,7 @@ export class AdmissionQueue {
     const { clock, yieldAfterMs, allowance } = this.#deps;
     const yieldedUntilMs = clock.now() - yieldAfterMs;
     while (this.#next?.sinceMs !== undefined && this.#next.sinceMs <= yieldedUntilMs) this.#next = this.#next.newer;
-    for (let started = 0; started < BATCH; started++) {
+    for (let started = 0; started < BATCH_SOCKETS; started++) {
       const entry = this.#next ?? this.#newest;
       if (entry === undefined || allowance?.take() === false) break;
       this.#remove(entry);

@@ -11,9 +11,11 @@ import type { ListsInForce, PeerCertificate, VerifiedChain } from './transport.j
 
 /** The files with which OpenSSL verifies a handshake: those in use when it began. */
 export interface Verifier extends ListsInForce {
+  /** Identifies the contents of the files. */
   readonly digest: string;
   readonly acceptance: TlsAcceptance;
   readonly checksRevocation: boolean;
+  /** Whether CAs have signed each other. */
   readonly hasIssuerCycle: boolean;
 }
 
@@ -23,7 +25,7 @@ interface Observer {
   readonly onHandshake: (handshake: Handshake) => void;
 }
 
-/** By TCP socket, until the client is accepted. */
+/** The state of each handshake by TCP socket, until the client is accepted. `presented` is the client's certificate. */
 const handshakes = new WeakMap<
   Socket,
   { readonly verifier: Verifier; isObserved?: boolean; presented?: Presented | undefined }
@@ -95,15 +97,20 @@ function verifiedChain(socket: TLSSocket, { raw }: Presented, verifier: Verifier
   return { ...chain, issuers: issuers.filter((one) => !lists.some((list) => list.has(one))) };
 }
 
-interface Linked {
+interface ChainedCertificate {
   readonly raw: Buffer;
-  readonly issuerCertificate?: Linked | undefined;
+  readonly issuerCertificate?: ChainedCertificate | undefined;
 }
 
-/** In Node 20, getPeerX509Certificate() leaks the issuers. The other call never returns if CAs have signed each other. */
+/**
+ * Returns the issuers in the client's chain. getPeerCertificate(true) is preferred, because getPeerX509Certificate()
+ * leaks the issuers in Node 20. But the former never returns if CAs have signed each other.
+ */
 function sentIssuers(socket: TLSSocket, { hasIssuerCycle }: Verifier): Buffer[] {
-  const leaf: Linked | undefined = hasIssuerCycle ? socket.getPeerX509Certificate() : socket.getPeerCertificate(true);
-  const issuers = new Set<Linked>();
+  const leaf: ChainedCertificate | undefined = hasIssuerCycle
+    ? socket.getPeerX509Certificate()
+    : socket.getPeerCertificate(true);
+  const issuers = new Set<ChainedCertificate>();
   for (let at = leaf?.issuerCertificate; at && !issuers.has(at); at = at.issuerCertificate) issuers.add(at);
   return Array.from(issuers, ({ raw }) => raw);
 }

@@ -5,7 +5,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import { containsPublish } from '../protocol/contains-publish.js';
 import type { AdmissionQueue } from './admission-queue.js';
 
-/** Far more than a ClientHello with early data. The rest stays in the socket. */
+/** The most that is read from a waiting socket: far more than a ClientHello with early data. The rest stays unread. */
 const READ_BYTES_MAX = 128 * KiB;
 
 const NOTHING = Buffer.alloc(0);
@@ -26,6 +26,7 @@ export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSock
     read = read === NOTHING ? chunk : Buffer.concat([read, chunk]);
     place.onBytes();
     if (read.length <= READ_BYTES_MAX && !containsPublish(read)) return;
+    // Stop reading. The socket's end then goes unnoticed, so a client that publishes and closes keeps its place.
     socket.off('readable', onReadable).on('readable', stayPaused);
     putBack();
   };

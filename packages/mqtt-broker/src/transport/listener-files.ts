@@ -30,8 +30,10 @@ interface Deps {
   readonly verifiesClients: boolean;
 }
 
+/** The server's own certificates, private keys and pre-shared keys. */
 interface OwnFiles {
   readonly pairs: readonly { readonly cert: NamedPem; readonly key: NamedPem }[];
+  /** Finds problems of the certificates, and judges their renewal. */
   readonly acceptance: TlsAcceptance;
   readonly keys: PreSharedKeys;
 }
@@ -63,6 +65,7 @@ export async function loadListenerFiles(paths: Paths, deps: Deps): Promise<Liste
     parse: (contents) => (paths.ca === undefined ? undefined : parseCa(named(paths.ca, contents))),
     problemsOf: async (given) => (given && verifiesClients ? await given.acceptance.problems(clock.wallTime()) : []),
   });
+  // Set while previous revocation lists stay in use in place of those in the file.
   let kept: { readonly sinceMs: number; readonly why: string } | undefined;
   let crl: ListenerFiles['crl'] | undefined;
   const readLists = async (): Promise<FileContents> => {
@@ -90,6 +93,7 @@ export async function loadListenerFiles(paths: Paths, deps: Deps): Promise<Liste
   return { own, ca, crl, whyListsKept: () => kept?.why };
 }
 
+/** Reads `textFile` as text, and the others as PEM files. */
 async function readAll(files: readonly (string | undefined)[], textFile?: string): Promise<FileContents> {
   const contents = new Map<string, Buffer>();
   // Read sequentially, so that the error names the first missing file.

@@ -5,8 +5,12 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { type ClientVerdict, ClientVerdicts } from './lone-certificates.js';
 import { whyDistrusted } from './tls-handshake-errors.js';
 
+/** How many fingerprints of admitted clients are remembered. */
 const ADMITTED_MAX = 1_000;
-/** Listener processes may reload their files before or after the server. */
+/**
+ * How many versions of the files have their outcomes kept. Listener processes may reload their files before or after
+ * the server.
+ */
 const VERSIONS_MAX = 8;
 
 /** A full handshake with a client certificate that is neither expired nor revoked. */
@@ -18,9 +22,12 @@ export interface Handshake {
   readonly refusal?: { readonly error: string; readonly isSignedByCa: boolean };
 }
 
+/** What the handshakes have shown about one version of the files. */
 interface Outcomes {
   hasAdmitted?: boolean;
+  /** The message that reports the lockout. An admitted client clears it. */
   problem?: string | undefined;
+  /** The message that reports an expired CA or revocation list. */
   expiry?: string;
 }
 
@@ -28,11 +35,12 @@ interface Outcomes {
 const EXPIRED: Readonly<Record<string, string>> = { CERT_HAS_EXPIRED: 'a CA', CRL_HAS_EXPIRED: 'a revocation list' };
 
 export class LockoutDetector {
-  /** What clients have made of the server's own certificates. */
+  /** Whether clients accept the server's own certificates. */
   readonly verdicts = new ClientVerdicts();
   readonly #logger: Logger;
   /** Fingerprints, the most recent last. */
   readonly #admitted = new Set<string>();
+  /** By the digest of the files. */
   readonly #outcomes = new Map<string, Outcomes>();
 
   constructor(logger: Logger) {
@@ -46,12 +54,12 @@ export class LockoutDetector {
 
   #recordHandshake({ files, fingerprint, refusal }: Handshake): void {
     const outcomes = this.#outcomes.get(files) ?? {};
-    trim(this.#outcomes.set(files, outcomes), VERSIONS_MAX);
+    dropOldestAbove(this.#outcomes.set(files, outcomes), VERSIONS_MAX);
     if (refusal === undefined) {
       outcomes.hasAdmitted = true;
       outcomes.problem = undefined;
       this.#admitted.delete(fingerprint);
-      trim(this.#admitted.add(fingerprint), ADMITTED_MAX);
+      dropOldestAbove(this.#admitted.add(fingerprint), ADMITTED_MAX);
     } else {
       const { error } = refusal;
       const isKnown = refusal.isSignedByCa || this.#admitted.has(fingerprint);
@@ -73,7 +81,7 @@ export class LockoutDetector {
   }
 }
 
-function trim(entries: Set<string> | Map<string, unknown>, sizeMax: number): void {
+function dropOldestAbove(entries: Set<string> | Map<string, unknown>, sizeMax: number): void {
   const [oldest = ''] = entries.keys();
   if (entries.size > sizeMax) entries.delete(oldest);
 }

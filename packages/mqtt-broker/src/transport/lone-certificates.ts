@@ -14,7 +14,7 @@ const REJECTION_MS = 600_000;
 const CERTIFICATES_MAX = 64;
 
 /** The first byte of a CONNECT, of a binary WebSocket frame, and of a Kafka request. */
-const CLIENT_BYTES = [0x10, 0x82, 0x02, 0x00];
+const REQUEST_FIRST_BYTES = [0x10, 0x82, 0x02, 0x00];
 /** Some clients send an alert, and others just close the connection. */
 const REJECTIONS = /^ECONNRESET$|ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_UNKNOWN)$/;
 
@@ -43,15 +43,15 @@ export function observeLoneCertificates(server: Server, { certificates, onVerdic
   server.on('keylog', onSecret);
   server.prependListener('tlsClientError', ({ code = '' }: NodeJS.ErrnoException, socket: TLSSocket) => {
     // With TLS 1.2, a client sends its alert before there is a secret.
-    const all = code === 'ECONNRESET' ? [] : certificates().map(({ fingerprint }) => fingerprint);
+    const candidates = code === 'ECONNRESET' ? [] : certificates().map(({ fingerprint }) => fingerprint);
     const fingerprint = served.get(socket);
-    if (REJECTIONS.test(code)) for (const one of fingerprint ? [fingerprint] : all) onVerdict(one, 'rejected');
+    if (REJECTIONS.test(code)) for (const one of fingerprint ? [fingerprint] : candidates) onVerdict(one, 'rejected');
   });
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     const fingerprint = served.get(socket);
     if (fingerprint === undefined || pskIdentityOf(socket) !== undefined) return;
     const onData = (chunk: Buffer): void => {
-      if (!CLIENT_BYTES.includes(chunk[0] ?? -1)) return;
+      if (!REQUEST_FIRST_BYTES.includes(chunk[0] ?? -1)) return;
       socket.off('data', onData);
       onVerdict(fingerprint, 'connected');
     };
@@ -60,6 +60,7 @@ export function observeLoneCertificates(server: Server, { certificates, onVerdic
 }
 
 export class ClientVerdicts {
+  /** By fingerprint, the latest time of each verdict. */
   readonly #byCertificate = new Map<string, Partial<Record<ClientVerdict['verdict'], number>>>();
 
   record({ served, verdict, atMs }: ClientVerdict): void {

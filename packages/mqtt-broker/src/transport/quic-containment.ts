@@ -30,6 +30,7 @@ export async function startContained(
     return set(id, connection);
   });
   on(server, 'EventQUICServerConnection', (connection: QUICConnection) => {
+    // Remove the no-op of containConnection(), and process the streams that have arrived meanwhile.
     Reflect.deleteProperty(connection, 'processStreams');
     Reflect.get(connection, 'processStreams').call(connection);
   });
@@ -45,7 +46,8 @@ function containConnection(connection: QUICConnection, onError: OnError): void {
   catchRejections(connection, 'send', fail);
   on(connection, 'EventError', fail);
   on(connection, 'EventQUICConnectionStream', (stream: QUICStream) => on(stream, 'EventError', fail));
-  // Until the connection is announced. The library would reset a stream that arrives with the end of the handshake.
+  // Process no streams until the connection is announced. The library would reset a stream that arrives with the end
+  // of the handshake.
   wrap(connection, 'processStreams', () => () => {});
 }
 
@@ -65,6 +67,7 @@ export function on<Detail>(
   target.addEventListener(type, (event: object) => listener(Reflect.get(event, 'detail')));
 }
 
+/** Replaces a method of this object with what `around` makes of it. */
 function wrap(target: object, name: string, around: (original: Method) => Method): void {
   const original: unknown = Reflect.get(target, name);
   assert(typeof original === 'function', '@matrixai/quic must have the methods of version 2.0.9', name);

@@ -30,9 +30,9 @@ interface RetentionSettingsDeps {
 /** The size limits are settings of the shards, so they are written again even if unchanged. Errors: StorageError. */
 export async function setRetention(retention: Retention, deps: RetentionSettingsDeps): Promise<void> {
   const { options, storage, shards, retained } = deps;
-  const isOtherAge = retention.retainedAgeSecondsMax !== options.retainedAgeSecondsMax;
+  const hasRetainedAgeChanged = retention.retainedAgeSecondsMax !== options.retainedAgeSecondsMax;
   Object.assign(options, retention);
-  if (isOtherAge) retained.onMaxAgeChanged();
+  if (hasRetainedAgeChanged) retained.onMaxAgeChanged();
   for (const shard of shards.trimmed) {
     if (shards.retired.has(shard)) continue;
     const generation = shards.generationOf(shard);
