@@ -1,5 +1,6 @@
 // Classifies a change of the cluster settings for the operator's confirmation: what is notable, and what is risky. The
-// rules are in config/setting-table.ts. This file has no side effects.
+// rules are in config/setting-table.ts, and a change's `row` is its setting's entry there. In this file, a "table" is a
+// TOML table, such as one queue. This file has no side effects.
 
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import { type ClassifiedChange, classifyChanges } from './changed-settings.js';
@@ -31,9 +32,13 @@ export function assessChanges(before: LoadedConfig, after: LoadedConfig, secrets
 const nameOf = ({ path, tableBefore, tableAfter }: ClassifiedChange): string =>
   tableBefore && tableAfter ? settingKey(path.join('.'), 'current') : path.slice(0, -1).join('.');
 
+/** If the new file omits a queue option that keeps its value, returns a sentence that says how to reset it. */
 function describeKept({ path, row, after, tableBefore, tableAfter }: ClassifiedChange): string | undefined {
-  const [wasQueue, isQueue] = [tableBefore, tableAfter].map((table) => table?.['filter'] !== undefined);
-  if (row.resetBy === undefined || after !== undefined || (row.followsTable && isQueue)) return undefined;
+  // Only a table with a filter declares a queue. Without one, it sets the options of a share group.
+  const wasQueue = tableBefore?.['filter'] !== undefined;
+  const isQueue = tableAfter?.['filter'] !== undefined;
+  const { resetBy: resetFlag, followsTable: isResetByOmission } = row;
+  if (resetFlag === undefined || after !== undefined || (isResetByOmission && isQueue)) return undefined;
   const keeper = wasQueue ? 'the queue' : 'an existing queue of this name';
-  return `${settingKey(path.join('.'), 'current')} is omitted, so ${keeper} keeps its value. To reset it, run \`queues add ${shellQuoted(path[1] ?? '')} ${row.resetBy}\`.`;
+  return `${settingKey(path.join('.'), 'current')} is omitted, so ${keeper} keeps its value. To reset it, run \`queues add ${shellQuoted(path[1] ?? '')} ${resetFlag}\`.`;
 }

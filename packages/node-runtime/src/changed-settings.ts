@@ -12,7 +12,7 @@ import type { SettingRow } from './config/setting-table.js';
 function changed(before: Config, after: Config): Setting[] {
   return (
     settingsIn(before, after)
-      // Skip the earlier lists, whose entries also appear as tables.
+      // Skip the lists of earlier releases (config/earlier-lists.ts), whose entries also appear as tables.
       .filter((setting) => existsInForm(setting, 'current'))
       .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)))
   );
@@ -41,9 +41,14 @@ export function clusterChanges(before: LoadedConfig, after: LoadedConfig): Setti
     const declared = setting.path.join('.');
     if (!isClusterSetting(declared)) continue;
     const table = NAMED_TABLE.test(declared) ? setting.path.slice(0, -1) : [];
-    const [had, has] = [before, after].map(({ config }) => valueAt(config, table) !== undefined);
-    const key = had && has ? settingKey(declared, 'current') : table.join('.');
-    changes.set(key, had && has ? changeOf(key, setting, before, after) : { type: has ? 'added' : 'removed', key });
+    const hadTable = valueAt(before.config, table) !== undefined;
+    const hasTable = valueAt(after.config, table) !== undefined;
+    const isTableKept = hadTable && hasTable;
+    const key = isTableKept ? settingKey(declared, 'current') : table.join('.');
+    changes.set(
+      key,
+      isTableKept ? changeOf(key, setting, before, after) : { type: hasTable ? 'added' : 'removed', key },
+    );
   }
   return [...changes.values()];
 }
@@ -51,9 +56,9 @@ export function clusterChanges(before: LoadedConfig, after: LoadedConfig): Setti
 function changeOf(key: string, setting: Setting, before: LoadedConfig, after: LoadedConfig): SettingChange {
   const [old, next] = [before, after].map(({ config }) => valueAt(config, setting.path));
   if (Array.isArray(old) && Array.isArray(next) && !key.endsWith('url')) {
-    const only = (items: unknown[], others: Set<unknown>) => items.filter((item) => !others.has(item));
-    const removed = only(old, new Set(next));
-    const added = only(next, new Set(old));
+    const without = (items: unknown[], others: Set<unknown>) => items.filter((item) => !others.has(item));
+    const removed = without(old, new Set(next));
+    const added = without(next, new Set(old));
     if (removed.length === 0 && added.length > 0) return { type: 'added', key, after: printToml(added) };
     if (added.length === 0 && removed.length > 0) return { type: 'removed', key, before: printToml(removed) };
     if (added.length > 0) return { type: 'changed', key, before: printToml(removed), after: printToml(added) };
@@ -74,7 +79,7 @@ export function overriddenEdits(previous: LoadedConfig, own: LoadedConfig, effec
   return overriddenSettings({ ...own, given: new Map(edits) }, effective);
 }
 
-/** A changed setting, with its row of the table. */
+/** A changed setting, with its row of SETTING_TABLE (config/setting-table.ts). */
 export interface ClassifiedChange extends ValueChange {
   readonly row: SettingRow;
 }

@@ -8,11 +8,12 @@ import { isSecret, isSharedSetting } from './config/setting-owners.js';
  * The settings that brokers compare in health probes: access rules, logins (also those of a listener), limits and
  * retention. The list must stay equal to that of 0.7.0, whose brokers compare the same keys.
  */
-const PROBED = /^(mqtt\.(acl|auth|limits|listeners\.[^.]+\.auth)\.|journal\.(retention|compaction_interval))/;
+const COMPARED_IN_PROBES =
+  /^(mqtt\.(acl|auth|limits|listeners\.[^.]+\.auth)\.|journal\.(retention|compaction_interval))/;
 
 /** Returns the settings that brokers compare through their probes, by dotted key. Defaults are omitted. @internal */
 export const sharedSettings = (config: Config): Map<string, unknown> =>
-  changedFromDefaults(config, (key) => PROBED.test(key));
+  changedFromDefaults(config, (key) => COMPARED_IN_PROBES.test(key));
 
 /**
  * Returns the settings that a broker records in the metadata for comparison, by dotted key: the cluster settings and

@@ -7,7 +7,7 @@ import { BULK_WINDOW_BYTES } from '@robustmq/meta-raft/internal';
 /** Far above the flow control window, so only a peer that ignores it reaches this. */
 const UNREAD_BYTES_MAX = 2 * BULK_WINDOW_BYTES;
 
-/** The first minor version of each line with https://github.com/nodejs/node/pull/65440. */
+/** By major version of Node, the first minor version with the fix: https://github.com/nodejs/node/pull/65440. */
 const FIXED_IN: Readonly<Record<number, number>> = { 22: 24, 24: 22, 26: 9 };
 
 export function hasWriteDeadlock(nodeVersion: string): boolean {

@@ -12,13 +12,15 @@ import { type BrokerStream, endedProof, INSTANCE_HEADER, MessageSplitter, prefix
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' };
 const NOT_HERE = { 'grpc-status': status.UNAVAILABLE, 'grpc-message': 'another process responds at that address' };
 
-/** The `rawMethod` of a node's gRPC server. */
+/** A node's gRPC server passes the HTTP/2 streams of this service here undecoded (its option `rawMethod`). */
 export class BrokerStreamServer {
   readonly service = BrokerLinkServiceService;
   readonly #secret: string | undefined;
+  /** Starts the name of each broker instance that this process has started. */
   readonly #prefix = `${randomUUID()}/`;
+  /** By the name of each running instance, the function that accepts its streams. */
   readonly #running = new Map<string, (stream: BrokerStream) => void>();
-  #instances = 0;
+  #instanceCount = 0;
 
   constructor(secret: string | undefined) {
     this.#secret = secret;
@@ -26,7 +28,7 @@ export class BrokerStreamServer {
 
   /** Accepts streams for a new broker instance, and returns its name. */
   begin(accept: (stream: BrokerStream) => void): string {
-    const instance = this.#prefix + ++this.#instances;
+    const instance = this.#prefix + ++this.#instanceCount;
     this.#running.set(instance, accept);
     return instance;
   }

@@ -7,6 +7,7 @@ import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { RuntimeError } from '../errors.js';
 
+/** Names the broker instance that the caller wants to reach. */
 export const INSTANCE_HEADER = 'robustmq-broker-instance';
 /** The most bytes of frames in one write, and in a received message. */
 export const STREAM_CHUNK_BYTES_MAX = 512 * KiB;
@@ -18,7 +19,7 @@ export const SENT_FRAMES_BYTES_MAX = 32 * KiB;
 /** On the wire, a compression flag and a 32-bit length precede each gRPC message. */
 const PREFIX_BYTES = 5;
 const MESSAGE_BYTES_MAX = STREAM_CHUNK_BYTES_MAX + KiB;
-/** Field 1, length-delimited. */
+/** The protobuf tag of the field `frames`: number 1, length-delimited. */
 const FRAMES_TAG = 0x0a;
 /** The prefix, the tag, and the length as a varint. */
 const HEAD_BYTES_MAX = PREFIX_BYTES + 1 + 3;
@@ -92,7 +93,7 @@ export function decodeFrames(message: Buffer): Buffer {
     const tag = reader.uint32();
     if (tag === FRAMES_TAG)
       frames = reader.bytes() as Buffer; // a subarray of the message
-    else reader.skip(tag & 7);
+    else reader.skip(tag & 7); // the low three bits are the wire type
   }
   return frames;
 }
@@ -101,6 +102,7 @@ export function decodeFrames(message: Buffer): Buffer {
 export class MessageSplitter {
   #chunks: Buffer[] = [];
   #length = 0;
+  /** The size of the next message with its prefix, or of the prefix alone until that has arrived. */
   #neededBytes = PREFIX_BYTES;
 
   /** The bytes of the incomplete message. */

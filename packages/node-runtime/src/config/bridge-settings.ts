@@ -15,13 +15,13 @@ const stringList = () =>
 
 /** A host name, or an IP address. */
 const HOST = /^([A-Za-z0-9][A-Za-z0-9_.-]*|[A-Fa-f0-9]*:[A-Fa-f0-9]*:[A-Fa-f0-9:.]*)$/;
-const NOT_A_NODE = 'must be a node id from 1, or a host name without a port';
+const INVALID_NODE_MESSAGE = 'must be a node id from 1, or a host name without a port';
 
 /** A list of node ids and hosts. Environment variables and flags supply the ids as strings. */
 const nodes = () =>
   z.preprocess(
     (given) => (Array.isArray(given) ? given.map((one) => (Number.isNaN(Number(one)) ? one : Number(one))) : given),
-    z.array(z.union([z.int().min(1), z.string().regex(HOST, NOT_A_NODE)], NOT_A_NODE)).optional(),
+    z.array(z.union([z.int().min(1), z.string().regex(HOST, INVALID_NODE_MESSAGE)], INVALID_NODE_MESSAGE)).optional(),
   );
 
 const duration = z

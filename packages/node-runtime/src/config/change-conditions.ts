@@ -1,4 +1,4 @@
-// The conditions with which setting-table.ts classifies the change of one setting. Pure.
+// The conditions with which setting-table.ts classifies the change of one setting. This file has no side effects.
 
 import { isDeepStrictEqual } from 'node:util';
 import { parseDuration } from '@robustmq/stdx/duration';
@@ -57,7 +57,8 @@ export const movesAlong =
 
 const itemsOf = (value: unknown): string[] => [value ?? []].flat().map(String);
 
-function hasMore(one: unknown, other: unknown, pattern: RegExp): boolean {
+/** Whether `one` has an item that matches the pattern, and that `other` lacks. */
+function hasExtraItem(one: unknown, other: unknown, pattern: RegExp): boolean {
   const known = new Set(itemsOf(other));
   return itemsOf(one).some((item) => pattern.test(item) && !known.has(item));
 }
@@ -65,11 +66,11 @@ function hasMore(one: unknown, other: unknown, pattern: RegExp): boolean {
 export const gainsItem =
   (pattern = /^/): Condition =>
   ({ before, after }) =>
-    hasMore(after, before, pattern);
+    hasExtraItem(after, before, pattern);
 export const losesItem =
   (pattern = /^/): Condition =>
   ({ before, after }) =>
-    hasMore(before, after, pattern);
+    hasExtraItem(before, after, pattern);
 
 /** The new list starts with the old one. */
 export const appended: Condition = ({ before, after }) =>
@@ -82,14 +83,15 @@ export const appended: Condition = ({ before, after }) =>
 export const advancesItem =
   (pattern: RegExp): Condition =>
   ({ before, after }) => {
+    // Reversed, so that a repeated item keeps its first position.
     const positions = new Map(Array.from(itemsOf(after).entries(), ([at, item]) => [item, at] as const).reverse());
-    let last = -1;
+    let lastNonMatching = -1;
     for (const item of itemsOf(before)) {
       const at = positions.get(item) ?? Number.POSITIVE_INFINITY;
-      if (!pattern.test(item)) last = Math.max(last, at);
-      else if (at < last) return true;
+      if (!pattern.test(item)) lastNonMatching = Math.max(lastNonMatching, at);
+      else if (at < lastNonMatching) return true;
     }
-    return hasMore(after, before, pattern);
+    return hasExtraItem(after, before, pattern);
   };
 
 export const losesKey: Condition = ({ before, after }) =>
@@ -97,4 +99,4 @@ export const losesKey: Condition = ({ before, after }) =>
 
 const hostsOf = (urls: unknown): string[] =>
   itemsOf(urls).map((url) => (URL.canParse(url) ? new URL(url).hostname : url));
-export const gainsHost: Condition = ({ before, after }) => hasMore(hostsOf(after), hostsOf(before), /^/);
+export const gainsHost: Condition = ({ before, after }) => hasExtraItem(hostsOf(after), hostsOf(before), /^/);

@@ -125,7 +125,8 @@ export function* settingConflicts(config: DependentSettings): Iterable<Conflict>
     };
   }
   const hasKeys = jwt.jwks_url !== undefined || jwt.key_file !== undefined;
-  if (hasKeys !== jwt.algorithms.length > 0) {
+  const hasAlgorithms = jwt.algorithms.length > 0;
+  if (hasKeys !== hasAlgorithms) {
     yield {
       path: ['mqtt', 'auth', 'jwt', 'algorithms'],
       message: hasKeys ? 'must list the allowed signature algorithms, such as RS256' : 'needs a jwks_url or a key_file',
@@ -151,11 +152,11 @@ function* joinConflicts({ join, meta }: DependentSettings): Iterable<Conflict> {
 function* storageConflicts(config: DependentSettings): Iterable<Conflict> {
   const { storage } = config;
   const others = otherStorages(config);
-  const needed = { redis: storage.redis.url, postgres: storage.postgres.url, s3: storage.s3.bucket };
-  for (const [engine, location] of Object.entries(needed)) {
-    // a key of `needed`
-    const isOther = others.has(engine as keyof typeof needed) && !storage.rules.includes(`-${engine}`);
-    if (location !== undefined || (storage.type !== engine && !isOther)) continue;
+  const locations = { redis: storage.redis.url, postgres: storage.postgres.url, s3: storage.s3.bucket };
+  for (const [engine, location] of Object.entries(locations)) {
+    // `engine` is a key of `locations`. A rule such as `-redis` discards that storage, which then needs no location.
+    const isAdditionalStorage = others.has(engine as keyof typeof locations) && !storage.rules.includes(`-${engine}`);
+    if (location !== undefined || (storage.type !== engine && !isAdditionalStorage)) continue;
     const because = storage.type === engine ? `storage.type is ${engine}` : `a storage rule or a stream uses ${engine}`;
     yield { path: ['storage', engine, engine === 's3' ? 'bucket' : 'url'], message: `is required because ${because}` };
   }
@@ -239,11 +240,11 @@ function* etcdConflicts({ roles, meta }: DependentSettings): Iterable<Conflict> 
       'is required because username and password must be set together',
     );
   }
-  const encrypted = endpoints.filter((endpoint) => endpoint.startsWith('https://')).length;
-  if (encrypted > 0 && encrypted < endpoints.length) {
+  const httpsCount = endpoints.filter((endpoint) => endpoint.startsWith('https://')).length;
+  if (httpsCount > 0 && httpsCount < endpoints.length) {
     yield at('endpoints', 'must either all use https or all use http');
   }
-  if (encrypted === 0 && (ca ?? cert ?? key) !== undefined) {
+  if (httpsCount === 0 && (ca ?? cert ?? key) !== undefined) {
     yield at('endpoints', 'must be https://host:port because meta.etcd has TLS files');
   }
   if ((cert === undefined) !== (key === undefined)) {

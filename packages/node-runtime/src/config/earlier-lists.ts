@@ -15,10 +15,11 @@ interface NamedTable {
 interface EarlierList {
   /** The dotted key of the tables that replace the list. */
   readonly tables: string;
-  /** Returns an error message if the line is malformed. */
+  /** Returns the table for one entry or, as a string, the error message for a malformed entry. */
   readonly parse: (line: string, warn: Warn) => NamedTable | string;
 }
 
+/** By the dotted key of the list. */
 export const EARLIER_LISTS: ReadonlyMap<string, EarlierList> = new Map([
   ['mqtt.topics.share_groups', { tables: 'queues', parse: queueTable }],
   ['mqtt.topics.streams', { tables: 'streams', parse: streamTable }],
@@ -33,12 +34,12 @@ function queueTable(line: string): NamedTable | string {
   const entry = parseShareGroupEntry(line);
   if (typeof entry === 'string') return invalidEntry('share group entry', line, entry);
   // Unlike a table, a list entry gives a queue no retries by default.
-  const omitted = entry.filter === undefined ? undefined : 'off';
+  const valueIfOmitted = entry.filter === undefined ? undefined : 'off';
   const values = {
     filter: entry.filter,
     strategy: entry.strategy,
-    max_deliveries: entry.deliveriesMax ?? omitted,
-    retry_delay_ms: entry.retryDelayMs ?? omitted,
+    max_deliveries: entry.deliveriesMax ?? valueIfOmitted,
+    retry_delay_ms: entry.retryDelayMs ?? valueIfOmitted,
     ack_timeout_ms: entry.ackTimeoutMs,
     max_inflight: entry.inflightMax,
   };

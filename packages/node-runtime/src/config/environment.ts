@@ -11,7 +11,7 @@ export interface Environment {
    * appear to be set by hand.
    */
   readonly ignored?: readonly string[];
-  /** Their values, by name. */
+  /** The values of the `ignored` variables, by name. */
   readonly ignoredValues?: Readonly<Record<string, string>>;
   /** NO_COLOR is set and not empty (https://no-color.org), or TERM is dumb. */
   readonly noColor: boolean;
@@ -27,7 +27,7 @@ export interface Environment {
   readonly token?: string;
   /** ROBUSTMQ_MEMORY_LIMIT_MIB: the memory limit from which the launcher derived the heap limit. */
   readonly memoryLimitMiB?: number;
-  /** Why TZ cannot be used, and what to do. */
+  /** Why the time zone in the variable TZ cannot be used, and what to do. */
   readonly zoneProblem?: string;
 }
 
@@ -53,6 +53,7 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
   for (const [name, value] of Object.entries(variables)) {
     if (value === undefined || !name.startsWith(ENVIRONMENT_PREFIX)) continue;
     if (NOT_SETTINGS.has(name)) continue;
+    // An injected variable has SERVICE_ or a port number in its name, or a URL as its value. It needs no warning.
     if (!SERVICE_VARIABLES.test(name)) settings[name] = value;
     else if (!/SERVICE_|PORT_\d/.test(name) && !/^(tcp|udp|sctp):\/\//.test(value)) ignored[name] = value;
   }

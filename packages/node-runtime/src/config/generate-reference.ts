@@ -43,9 +43,9 @@ export function configurationReference(): string {
   }
   let table: string | undefined;
   for (const setting of settings) {
-    const above = setting.path.slice(0, -1).join('.');
-    if (above !== table) lines.push('', `## ${above === '' ? 'Top level' : `[${above}]`}`, '', ...TABLE_HEAD);
-    table = above;
+    const tableKey = setting.path.slice(0, -1).join('.');
+    if (tableKey !== table) lines.push('', `## ${tableKey === '' ? 'Top level' : `[${tableKey}]`}`, '', ...TABLE_HEAD);
+    table = tableKey;
     lines.push(rowOf(setting));
   }
   return `${lines.join('\n')}\n`;

@@ -13,9 +13,11 @@ import type { Assignment, Warn } from './setting-assignment.js';
 const ASSIGNED_SETTINGS = /^(node_id|meta\.join|meta\.peers)(\.|$)/;
 const GRPC_PORT = 1228;
 
+/** The configuration sources, extended by what join.json records. */
 interface RecalledSources {
+  /** The assignments of each source, in ascending precedence. */
   readonly sources: (readonly Assignment[])[];
-  /** Set if the node has an id, and is not configured with meta.peers instead. */
+  /** The content of join.json. Set if the node has an id, and is not configured with meta.peers instead. */
   readonly record: JoinRecord | undefined;
 }
 
@@ -27,28 +29,28 @@ export function recallJoin(written: readonly (readonly Assignment[])[], warn: Wa
   const keyOf = ({ path }: Assignment) => path.join('.');
   const all = written.flat();
   const dataPath = String(all.findLast((one) => keyOf(one) === 'data_path')?.value ?? './data');
-  const isGiven = all.some((one) => keyOf(one) === 'join');
-  const found =
-    isGiven || !all.some((one) => keyOf(one).startsWith('meta.peers')) ? readJoinRecord(dataPath) : undefined;
-  const record = found?.assignment && found;
-  if (!isGiven && !record) return { sources: [...written], record };
+  const isJoinGiven = all.some((one) => keyOf(one) === 'join');
+  const arePeersGiven = all.some((one) => keyOf(one).startsWith('meta.peers'));
+  const found = isJoinGiven || !arePeersGiven ? readJoinRecord(dataPath) : undefined;
+  const record = found?.assignment === undefined ? undefined : found;
+  if (!isJoinGiven && !record) return { sources: [...written], record };
   const ignored = new Set(all.flatMap((one) => ASSIGNED_SETTINGS.exec(keyOf(one))?.[1] ?? []));
   if (ignored.size > 0) warn(`join is set, so the cluster assigns ids and peers: remove ${[...ignored].join(' and ')}`);
   const recalled = {
     cluster_name: record?.cluster_name,
-    ...(!isGiven && { join: record?.list, roles: record?.assignment?.roles }),
-    ...(!isGiven &&
+    ...(!isJoinGiven && { join: record?.list, roles: record?.assignment?.roles }),
+    ...(!isJoinGiven &&
       !all.some((one) => keyOf(one) === 'grpc.tls.ca') && { 'grpc.tls.from_secret': record?.from_secret }),
   };
   const origin = joinPath(dataPath, JOIN_FILE);
-  const below = Object.entries(recalled).flatMap(([key, value]) =>
+  const fromJoinFile = Object.entries(recalled).flatMap(([key, value]) =>
     value === undefined ? [] : [{ path: key.split('.'), value, origin }],
   );
   const given = written.map((source) => source.filter((one) => !ASSIGNED_SETTINGS.test(keyOf(one))));
-  return { sources: [below, ...given], record };
+  return { sources: [fromJoinFile, ...given], record };
 }
 
-/** Applies the defaults of `join`, and the node's assignment if it has one. */
+/** Applies the defaults of `join`, and the id and peers that the cluster has assigned to the node, if it has any. */
 export function withJoin(valid: ValidSettings, record: JoinRecord | undefined, warn: Warn): ValidSettings {
   const settings = withAssignment(valid.settings, record, valid.given);
   if (record === undefined) return { ...valid, settings };
@@ -72,8 +74,8 @@ function withAssignment(
   };
   if (record?.assignment === undefined) return { ...settings, grpc };
   const { node_id: nodeId, is_founder: isFounder, peers } = record.assignment;
-  const own = parsed(record.assignment.address);
-  const host = settings.advertise_host ?? grpc.advertise?.host ?? own.host;
+  const ownAddress = parsed(record.assignment.address);
+  const host = settings.advertise_host ?? grpc.advertise?.host ?? ownAddress.host;
   const isVoter = nodeId in peers;
   const roles = settings.roles.filter((role) => isVoter || role !== 'meta');
   return {
@@ -81,7 +83,7 @@ function withAssignment(
     node_id: nodeId,
     advertise_host: host,
     roles: roles.length > 0 ? roles : settings.roles, // the node refuses to start without a role
-    grpc: { ...grpc, advertise: grpc.advertise ?? (isVoter ? { host, port: own.port } : undefined) },
+    grpc: { ...grpc, advertise: grpc.advertise ?? (isVoter ? { host, port: ownAddress.port } : undefined) },
     meta: {
       ...meta,
       peers: new Map(Object.entries(peers).map(([id, address]) => [Number(id), parsed(address)])),

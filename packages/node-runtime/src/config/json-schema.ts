@@ -12,7 +12,10 @@ export function configurationJsonSchema(): object {
   return { title: 'RobustMQ server configuration', ...publicSchema(declared, []) };
 }
 
-/** Nothing is required, because the environment or a flag may supply it. */
+/**
+ * Converts a declared schema to the names and values that users write (setting-forms.ts). Nothing is required, because
+ * the environment or a flag may supply it.
+ */
 function publicSchema({ secret: _, required: __, ...declared }: JsonSchema, path: readonly string[]): object {
   const { properties, additionalProperties: named } = declared;
   if (declared.description !== undefined) return settingSchema(declared, path.join('.'));
@@ -44,10 +47,10 @@ function settingSchema({ defaultText, acceptsOne: _, ...declared }: JsonSchema, 
   const unit = unitOf(key);
   if (unit === undefined) return { ...declared, description, type: typeOf(declared) };
   const quantity = { type: 'string', pattern: QUANTITIES[unit.quantity].pattern.source };
-  const word = declared.anyOf?.[1];
+  const keyword = declared.anyOf?.[1]; // such as "off"
   return {
     description,
     default: publicValue(key, declared.default),
-    ...(word ? { anyOf: [quantity, word] } : quantity),
+    ...(keyword ? { anyOf: [quantity, keyword] } : quantity),
   };
 }

@@ -40,7 +40,7 @@ export interface ConfigSources {
   readonly dataPath?: string | undefined;
   /** The roles that this program can run, which are also its default `roles`. Default: all. */
   readonly supportedRoles?: readonly Role[] | undefined;
-  /** Settings that the application enforces regardless of configuration. */
+  /** Values by dotted key that the executable fixes. They override every other source. */
   readonly program?: Readonly<Record<string, unknown>>;
   /** Default: the host name of this machine. */
   readonly hostName?: string;
@@ -55,8 +55,9 @@ export interface LoadedConfig {
   /** The explicit values, by dotted key. */
   readonly given: ReadonlyMap<string, unknown>;
   /**
-   * `current` if any setting with two forms is written that way, and undefined if none is set. Output for scripts
-   * names settings in the earlier form until then.
+   * How the user writes the settings that have two forms (setting-forms.ts): `current` if any is written in that form,
+   * `earlier` if all are written in that of earlier releases, and undefined if none is set. Output that scripts may
+   * parse, such as that of `config print`, uses the earlier names unless this is `current`.
    */
   readonly form?: SettingForm | undefined;
   /** The absolute path of the TOML file; undefined without one. */
@@ -70,13 +71,19 @@ export interface LoadedConfig {
   readonly assumedHost?: string | undefined;
   /** Warnings about values that are probably mistakes but do not prevent startup. */
   readonly warnings?: readonly string[];
-  /** @internal Whether a cluster setting or a plug-in was given, or else an empty file. */
+  /**
+   * @internal Whether the node's own sources say anything about the settings that all brokers should have in common:
+   * the cluster settings and the plug-ins. An empty file counts, because it asks for their defaults.
+   */
   readonly hasSharedSettings?: boolean;
   /** @internal Whether the file is empty, which asks for the defaults. */
   readonly hasEmptyFile?: boolean;
   /** @internal The assignments of all sources, in the form that the schema declares (setting-forms.ts). */
   readonly assignments?: readonly Assignment[];
-  /** @internal The warnings about secrets that only a stored configuration can use. */
+  /**
+   * @internal Warnings, one for each bridge of which the sources have only secrets. Such secrets are used only once
+   * `config apply` has stored a bridge of that name in the cluster.
+   */
   readonly unusedSecrets?: readonly string[];
 }
 
@@ -84,23 +91,27 @@ export interface LoadedConfig {
 export class InvalidSettings extends RuntimeError {
   // Private, because errors are logged with their fields, and settings include secrets.
   readonly #problems: readonly string[];
-  readonly #remainder: LoadedConfig | undefined;
+  /** The configuration without the settings that the problems affect, if the rest could be loaded. */
+  readonly #validPart: LoadedConfig | undefined;
 
-  constructor(code: 'CONFIG_INVALID' | 'CONFIG_UNREADABLE', problems: readonly string[], remainder?: LoadedConfig) {
+  constructor(code: 'CONFIG_INVALID' | 'CONFIG_UNREADABLE', problems: readonly string[], validPart?: LoadedConfig) {
     super(code, listProblems(problems));
     this.#problems = problems;
-    this.#remainder = remainder;
+    this.#validPart = validPart;
   }
 
   /** Returns an error that also has the problems which `check` finds in the valid settings. */
-  async withProblemsOf(check: (remainder: LoadedConfig) => Promise<readonly string[]>): Promise<RuntimeError> {
-    const more = this.#remainder === undefined ? [] : await check(this.#remainder);
+  async withProblemsOf(check: (validPart: LoadedConfig) => Promise<readonly string[]>): Promise<RuntimeError> {
+    const more = this.#validPart === undefined ? [] : await check(this.#validPart);
     return new RuntimeError(this.code, listProblems([...this.#problems, ...more]));
   }
 }
 
-/** Only a broker reads these lists, so a malformed entry must stop nothing else. */
-const WITHOUT_BROKER_LISTS = ['mqtt.topics.share_groups=[]', 'mqtt.topics.streams=[]'];
+/**
+ * Overrides, in the syntax of `--set`, that empty the lists of queues and streams. Only a broker reads these lists, so
+ * a malformed entry must stop nothing else.
+ */
+const EMPTY_BROKER_LISTS = ['mqtt.topics.share_groups=[]', 'mqtt.topics.streams=[]'];
 
 /** Throws CONFIG_UNREADABLE, CONFIG_INVALID or USAGE. */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
@@ -108,7 +119,8 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     return loadAll(sources);
   } catch (error) {
     try {
-      const loaded = loadAll({ ...sources, set: [...(sources.set ?? []), ...WITHOUT_BROKER_LISTS] });
+      // If the rest is valid without those lists, a process that runs no broker can continue.
+      const loaded = loadAll({ ...sources, set: [...(sources.set ?? []), ...EMPTY_BROKER_LISTS] });
       const warnings = [...(loaded.warnings ?? []), `a broker would not start: ${errorMessage(error)}`];
       if (sources.onlyLocatesServer || !loaded.config.roles.includes('broker')) return { ...loaded, warnings };
     } catch {
@@ -128,7 +140,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     }),
   );
   const warn = (warning: string): void => void warnings.push(warning);
-  const { assignments: inFile = [], skipped = [] } =
+  const { assignments: inFile = [], skipped: malformedLines = [] } =
     sources.file === undefined ? {} : readFileContents(sources.file, warn);
   const normalize = (source: readonly Assignment[]): readonly Assignment[] =>
     source
@@ -143,33 +155,41 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     flagAssignments(sources.set ?? [], sources.dataPath),
     programAssignments(sources.program ?? {}),
   ];
-  const unknown = all.flat().filter(({ path }) => !isSetting(path));
+  const unknownKeys = all.flat().filter(({ path }) => !isSetting(path));
   const [file = [], environment = [], flags = [], program = []] = all.map(normalize);
-  const specified = [file, matchTableNames(environment, [...file, ...flags], warn), flags, program];
-  const { sources: written, record } = recallJoin(specified, warn);
-  if (sources.supportedRoles) written.push(limitRoles(written.flat(), sources.supportedRoles, warn));
-  const { assignments, problems: ofForms, refused } = toDeclaredForm(written, warn);
+  const explicitSources = [file, matchTableNames(environment, [...file, ...flags], warn), flags, program];
+  // Add the settings that an earlier start has recorded in join.json.
+  const { sources: allSources, record: joinRecord } = recallJoin(explicitSources, warn);
+  if (sources.supportedRoles) allSources.push(limitRoles(allSources.flat(), sources.supportedRoles, warn));
+  const { assignments, problems: formProblems, refused: invalidQuantities } = toDeclaredForm(allSources, warn);
   warnings.push(...assignments.flatMap((assignment) => literalValueWarning(assignment) ?? []));
   warnOfFilters(assignments, warn);
 
-  const incomplete = secretOnlyBridges(assignments);
+  const bridgesWithOnlySecrets = secretOnlyBridges(assignments);
   const unusedSecrets = Array.from(
-    incomplete,
+    bridgesWithOnlySecrets,
     (name) => `bridges.${name} has only secrets, so it is ignored until \`config apply\` stores a bridge of this name`,
   );
   warnings.push(...unusedSecrets);
-  const used = assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name));
+  const used = assignments.filter(
+    ({ path: [table, name = ''] }) => table !== 'bridges' || !bridgesWithOnlySecrets.has(name),
+  );
   const shared = used.filter(({ path }) => isSharedSetting(path.join('.')));
   const hasEmptyFile = sources.file !== undefined && inFile.length === 0;
 
-  const { valid, problems: ofValues } = validate(
+  const { valid, problems: valueProblems } = validate(
     used,
-    [...skipped, ...unknown, ...refused].map(({ path }) => path),
+    [...malformedLines, ...unknownKeys, ...invalidQuantities].map(({ path }) => path),
   );
-  const problems = [...skipped.map(({ problem }) => problem), ...explainUnknownKeys(unknown), ...ofForms, ...ofValues];
+  const problems = [
+    ...malformedLines.map(({ problem }) => problem),
+    ...explainUnknownKeys(unknownKeys),
+    ...formProblems,
+    ...valueProblems,
+  ];
   const form = (['current', 'earlier'] as const).find((one) => assignments.some((each) => each.form === one));
   const loaded = valid && {
-    ...complete(withJoin(valid, record, warn), sources, warnings),
+    ...complete(withJoin(valid, joinRecord, warn), sources, warnings),
     form,
     hasSharedSettings: hasEmptyFile || shared.length > 0,
     hasEmptyFile,
@@ -177,7 +197,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     unusedSecrets,
   };
   if (loaded !== undefined && problems.length === 0) return withLocalSecret(loaded);
-  throw new InvalidSettings(skipped.length > 0 ? 'CONFIG_UNREADABLE' : 'CONFIG_INVALID', problems, loaded);
+  throw new InvalidSettings(malformedLines.length > 0 ? 'CONFIG_UNREADABLE' : 'CONFIG_INVALID', problems, loaded);
 }
 
 /** Adds the defaults that depend on other settings or on the machine. */

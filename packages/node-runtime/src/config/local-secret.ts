@@ -21,7 +21,7 @@ interface LoadedSettings {
 
 const SERVICE_DIRECTORY = '/etc/robustmq';
 const READABLE_BY_OTHERS = 0o004;
-const EXPOSED = 'every local user can add an administrator or take a backup';
+const EXPOSURE_CONSEQUENCE = 'every local user can add an administrator or take a backup';
 
 /**
  * Applies the secret file if no other credential is set. Warns if a service in `serviceDirectory` is unprotected.
@@ -33,22 +33,22 @@ export function withLocalSecret<Loaded extends LoadedSettings>(
 ): Loaded {
   const { config, file, origins, warnings = [] } = loaded;
   if (file === undefined || config.grpc.tls.ca !== undefined) return loaded;
-  const warned = (result: Loaded, warning: string | undefined): Loaded =>
+  const withServiceWarning = (result: Loaded, warning: string | undefined): Loaded =>
     warning !== undefined && dirname(file) === serviceDirectory
       ? { ...result, warnings: [...warnings, warning] }
       : result;
   if (config.grpc.secret !== undefined) {
     const isInFile = !/^(environment|flag) /.test(origins.get('grpc.secret') ?? '');
-    return warned(loaded, isInFile ? permissionWarning(file) : undefined);
+    return withServiceWarning(loaded, isInFile ? permissionWarning(file) : undefined);
   }
   const secretFile = join(dirname(file), 'grpc.secret');
   if (!existsSync(secretFile))
-    return warned(
+    return withServiceWarning(
       loaded,
-      `grpc.secret is not set, so ${EXPOSED}. Run this as root, and restart the server: openssl rand -hex 32 | install --mode=640 --group=robustmq /dev/stdin ${secretFile}`,
+      `grpc.secret is not set, so ${EXPOSURE_CONSEQUENCE}. Run this as root, and restart the server: openssl rand -hex 32 | install --mode=640 --group=robustmq /dev/stdin ${secretFile}`,
     );
   const grpc = { ...config.grpc, secret: readSecret(secretFile) };
-  return warned(
+  return withServiceWarning(
     { ...loaded, config: { ...config, grpc }, origins: new Map(origins).set('grpc.secret', secretFile) },
     permissionWarning(secretFile),
   );
@@ -57,7 +57,7 @@ export function withLocalSecret<Loaded extends LoadedSettings>(
 function permissionWarning(file: string): string | undefined {
   const isPublic = [dirname(file), file].every((path) => statSync(path).mode & READABLE_BY_OTHERS);
   return isPublic
-    ? `grpc.secret is in a world-readable file, so ${EXPOSED}. Run: chgrp robustmq ${file} && chmod 640 ${file}`
+    ? `grpc.secret is in a world-readable file, so ${EXPOSURE_CONSEQUENCE}. Run: chgrp robustmq ${file} && chmod 640 ${file}`
     : undefined;
 }
 

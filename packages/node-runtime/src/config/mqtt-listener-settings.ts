@@ -73,6 +73,7 @@ export const tlsSettings = {
   }),
 };
 
+/** A listener whose name the operator chooses. */
 const named = z.strictObject({
   protocol: setting(
     z.enum(PROTOCOLS).optional(),
@@ -212,7 +213,9 @@ function* namedConflicts(listener: ReturnType<typeof namedListeners>[number]): I
   if (bind === undefined) yield conflict(name, 'bind', 'is required: set an address such as [::]:1884');
   const defaults: Readonly<Record<string, unknown>> = named.parse({});
   for (const [key, value] of Object.entries(listener)) {
-    const needed = key in tlsSettings ? ['tls', 'wss'] : ['path', 'trusted_proxies'].includes(key) && ['ws', 'wss'];
+    const webSocketProtocols = ['path', 'trusted_proxies'].includes(key) ? ['ws', 'wss'] : undefined;
+    // The protocols to which the setting applies. Undefined if it applies to all.
+    const needed = key in tlsSettings ? ['tls', 'wss'] : webSocketProtocols;
     if (needed && !needed.includes(protocol) && !isDeepStrictEqual(value, defaults[key]))
       yield conflict(name, key, `does not apply to protocol "${protocol}": remove it, or use ${needed.join(' or ')}`);
   }

@@ -7,7 +7,7 @@ export function collidingListeners(
   config: Pick<Config, 'grpc' | 'http' | 'mqtt' | 'kafka' | 'roles'>,
   platform: string,
 ): string[] {
-  const { brokers, bind: brokersPort } = config.mqtt.cluster;
+  const { brokers, bind: directLinkBind } = config.mqtt.cluster;
   const brokerListeners = config.roles.includes('broker') ? enabledListeners(config.mqtt.listeners) : [];
   const kafkaBinds = [
     { setting: 'kafka.bind', bind: config.kafka.bind },
@@ -16,7 +16,7 @@ export function collidingListeners(
   const binds = [
     { setting: 'grpc.bind', bind: config.grpc.bind },
     { setting: 'http.bind', bind: config.http.bind },
-    ...(brokers !== 'one' && brokersPort ? [{ setting: 'mqtt.cluster.bind', bind: brokersPort }] : []),
+    ...(brokers !== 'one' && directLinkBind ? [{ setting: 'mqtt.cluster.bind', bind: directLinkBind }] : []),
     ...brokerListeners
       .filter(({ protocol }) => protocol !== 'quic')
       .map(({ name, bind }) => ({ setting: `mqtt.listeners.${name}.bind`, bind })),
@@ -30,14 +30,14 @@ export function collidingListeners(
   );
 }
 
-const BROKERS_PORT = 1229;
+const DIRECT_LINK_PORT = 1229;
 
 /** Returns the bind address for broker-to-broker traffic. The port is 0 if another listener uses the default port. */
 export function brokersBind({ grpc, http, mqtt }: Pick<Config, 'grpc' | 'http' | 'mqtt'>): Address {
   if (mqtt.cluster.bind !== undefined) return mqtt.cluster.bind;
   const others = [http.bind, ...enabledListeners(mqtt.listeners).map(({ bind }) => bind)];
-  const isTaken = others.some((bind) => bind !== 'off' && bind.port === BROKERS_PORT);
-  return { host: grpc.bind.host, port: isTaken ? 0 : BROKERS_PORT };
+  const isTaken = others.some((bind) => bind !== 'off' && bind.port === DIRECT_LINK_PORT);
+  return { host: grpc.bind.host, port: isTaken ? 0 : DIRECT_LINK_PORT };
 }
 
 /**

@@ -29,9 +29,9 @@ export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'commen
   const lines = (loaded.warnings ?? []).map((warning) => `# warning: ${warning.replace(/\p{Cc}/gu, ' ')}`);
   let table = '';
   for (const setting of shownSettings(loaded)) {
-    const above = tomlKey(setting.path.slice(0, -1));
-    if (above !== table) lines.push('', `[${above}]`);
-    table = above;
+    const tableKey = tomlKey(setting.path.slice(0, -1));
+    if (tableKey !== table) lines.push('', `[${tableKey}]`);
+    table = tableKey;
     lines.push(printSetting(setting, loaded, defaults));
   }
   return `${lines.join('\n')}\n`;
@@ -46,7 +46,10 @@ const shownName = (name: string, form: SettingForm | undefined): string =>
 export const tomlKey = (path: readonly string[]): string =>
   path.map((part) => (/^[\w-]+$/.test(part) ? part : printToml(part))).join('.');
 
-/** Translates a setting that was printed in either form, with its value as TOML, to the current form. */
+/**
+ * Translates a setting that was printed in either form (setting-forms.ts), with its value as TOML, to the current form.
+ * A list of the earlier form becomes several settings.
+ */
 export function inCurrentForm(key: string, toml: string): (readonly [key: string, toml: string])[] {
   const value = parseTomlValue(toml);
   if (!EARLIER_LISTS.has(key))

@@ -17,12 +17,12 @@ export function limitRoles(
   const given = written.findLast(({ path }) => path.join('.') === 'roles');
   if (given === undefined) return byDefault;
   const wanted = roles.safeParse(given.value).data;
-  const possible = supported.filter((role) => wanted?.includes(role));
-  if (possible.length === wanted?.length) return [];
-  const isDefault = possible.length === 0 || possible.length === supported.length;
-  const outcome = isDefault ? 'the setting is ignored' : `it runs only ${possible.join(' and ')}`;
+  const runnable = supported.filter((role) => wanted?.includes(role));
+  if (runnable.length === wanted?.length) return [];
+  const isDefault = runnable.length === 0 || runnable.length === supported.length;
+  const outcome = isDefault ? 'the setting is ignored' : `it runs only ${runnable.join(' and ')}`;
   warn(
     `${given.origin}: roles is ${JSON.stringify(given.value)}, but this program supports only ${supported.join(' and ')}, so ${outcome}. Correct the setting, or use robust-server, which runs any role`,
   );
-  return isDefault ? byDefault : [{ ...given, value: possible }];
+  return isDefault ? byDefault : [{ ...given, value: runnable }];
 }

@@ -13,7 +13,7 @@ export interface JsonSchema {
   readonly default?: unknown;
   readonly enum?: readonly string[];
   readonly const?: string;
-  /** A number or a keyword such as `auto`; or text or a list. */
+  /** Two alternatives: a number and a keyword such as `auto`, or text and a list. */
   readonly anyOf?: readonly JsonSchema[];
   readonly minimum?: number;
   readonly maximum?: number;
@@ -35,6 +35,7 @@ export interface Setting {
   readonly kind: SettingKind;
   readonly description: string;
   readonly default: unknown;
+  /** Describes the default in words, if it is not a fixed value. */
   readonly defaultText: string | undefined;
   readonly choices: readonly string[] | undefined;
   /** A keyword that is accepted instead of a number, such as `auto`. */
@@ -55,6 +56,7 @@ export interface Setting {
 const ANY_NAME = 'NAME';
 
 const TOP_LEVEL = new Map<string, z.ZodType>(Object.entries(configSchema.shape));
+/** The cache of settingsOfKey(). */
 const converted = new Map<string, readonly Setting[]>();
 
 /** Returns the settings of a top-level key. Converting the whole schema would take a tenth of a command's time. */
@@ -75,9 +77,11 @@ export function allSettings(): readonly Setting[] {
 
 /** Returns the setting at a path. For a key of a map, returns the map setting. */
 export function settingAt(path: readonly string[]): Setting | undefined {
-  return settingsOfKey(path[0] ?? '').find(({ path: own, kind, reserved }) => {
-    const covers = own.every((part, depth) => segmentMatches(part, path[depth], reserved));
-    return covers && (path.length === own.length || (kind === 'map' && path.length === own.length + 1));
+  return settingsOfKey(path[0] ?? '').find(({ path: declaredPath, kind, reserved }) => {
+    const covers = declaredPath.every((part, depth) => segmentMatches(part, path[depth], reserved));
+    return (
+      covers && (path.length === declaredPath.length || (kind === 'map' && path.length === declaredPath.length + 1))
+    );
   });
 }
 
@@ -94,30 +98,36 @@ export function quantityAt(written: readonly string[]): { setting: Setting; path
 
 /** Whether the path names a table, such as `mqtt.listeners`. */
 export function isTable(path: readonly string[]): boolean {
-  return allSettings().some(({ path: own, reserved }) => {
+  return allSettings().some(({ path: declaredPath, reserved }) => {
     // A key such as `mqtt.listeners.port` is more likely a misplaced setting than the name of a listener.
-    if (reserved !== undefined && own[path.length - 1] === ANY_NAME) return false;
-    return own.length > path.length && path.every((part, depth) => segmentMatches(own[depth], part, reserved));
+    if (reserved !== undefined && declaredPath[path.length - 1] === ANY_NAME) return false;
+    return (
+      declaredPath.length > path.length &&
+      path.every((part, depth) => segmentMatches(declaredPath[depth], part, reserved))
+    );
   });
 }
 
-/** Like isTable(), but any name of a listener counts. */
+/**
+ * Like isTable(), but also true for `mqtt.listeners.NAME` with any name, which isTable() takes for a misplaced setting.
+ */
 export const hasSettings = (path: readonly string[]): boolean =>
   settingsOfKey(path[0] ?? '').some(
-    ({ path: own }) => own.length > path.length && path.every((part, depth) => segmentMatches(own[depth], part)),
+    ({ path: declaredPath }) =>
+      declaredPath.length > path.length && path.every((part, depth) => segmentMatches(declaredPath[depth], part)),
   );
 
 function segmentMatches(
-  own: string | undefined,
+  declared: string | undefined,
   written: string | undefined,
   reserved: readonly string[] = [],
 ): boolean {
-  return own === written || (own === ANY_NAME && written !== undefined && !reserved.includes(written));
+  return declared === written || (declared === ANY_NAME && written !== undefined && !reserved.includes(written));
 }
 
 /** Returns the path with each ANY_NAME replaced by the corresponding segment of `written`. */
-export function namedAs(own: readonly string[], written: readonly string[]): readonly string[] {
-  return own.map((part, depth) => (part === ANY_NAME ? (written[depth] ?? part) : part));
+export function namedAs(declaredPath: readonly string[], written: readonly string[]): readonly string[] {
+  return declaredPath.map((part, depth) => (part === ANY_NAME ? (written[depth] ?? part) : part));
 }
 
 /** Returns all settings, with ANY_NAME expanded to each name that occurs in the configurations. */
@@ -169,15 +179,15 @@ function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<S
   }
   if (properties) return;
   assert(schema.description, 'a setting is described', path);
-  const [number, word] = schema.anyOf ?? [];
-  if (number !== undefined) {
+  const [mainType, alternative] = schema.anyOf ?? [];
+  if (mainType !== undefined) {
     const { description, default: defaultValue } = schema;
-    for (const one of settingsBelow({ ...number, description, default: defaultValue }, path))
+    for (const one of settingsBelow({ ...mainType, description, default: defaultValue }, path))
       yield {
         ...one,
-        word: word?.const,
+        word: alternative?.const,
         defaultText: schema.defaultText,
-        ...(word?.items && { item: itemOf(word), acceptsOne: true }),
+        ...(alternative?.items && { item: itemOf(alternative), acceptsOne: true }),
       };
     return;
   }

@@ -14,8 +14,11 @@ import { explainIssue } from './validation-messages.js';
 type Path = readonly string[];
 
 interface MergedSettings {
+  /** The values as nested tables, which is the input of the schema. */
   readonly tree: Record<string, unknown>;
+  /** The explicit values, by dotted key. */
   readonly given: ReadonlyMap<string, unknown>;
+  /** Their source locations, by dotted key. */
   readonly origins: ReadonlyMap<string, string>;
 }
 
@@ -36,10 +39,10 @@ export function validate(
   schema = configSchema,
 ): Validation {
   const problems: string[] = [];
-  const incomplete = new Set(unread.map(areaOf));
+  const incompleteAreas = new Set(unread.map(areaOf));
   for (let left = assignments; ; ) {
     const { tree, given, origins } = merge(left);
-    // runs only once, unless a setting is invalid
+    // `jitless`: compiling the schema would not pay, because this runs only once unless a setting is invalid.
     const { data: settings, error } = schema.safeParse(withDefaultRoles(tree), {
       reportInput: true,
       jitless: true,
@@ -52,16 +55,17 @@ export function validate(
     for (const { issue, path } of issues) {
       const key = path.join('.');
       const isWritten = written.has(key);
-      const isRelation = issue.input === undefined || isTomlTable(issue.input);
+      const isMissingOrConflict = issue.input === undefined || isTomlTable(issue.input);
+      const isInvalidByItself = isWritten && issue.code !== 'custom';
       // What seems to be missing or in conflict may be among the settings that could not be read.
-      if (incomplete.has(areaOf(path)) && isRelation && !(isWritten && issue.code !== 'custom')) continue;
+      if (incompleteAreas.has(areaOf(path)) && isMissingOrConflict && !isInvalidByItself) continue;
       const isAsDeclared = asDeclared.has(key);
       problems.push(explainIssue(issue, isAsDeclared ? key : publicName(key), originOf(origins, path)));
     }
     const areas = new Set(issues.map(({ path }) => areaOf(path)));
     const rest = left.filter(({ path }) => !areas.has(areaOf(path)));
     if (rest.length === left.length) return { valid: undefined, problems };
-    for (const area of areas) incomplete.add(area);
+    for (const area of areas) incompleteAreas.add(area);
     left = rest;
   }
 }

@@ -337,9 +337,14 @@ export interface Config extends Settings {
   /** An absolute path. */
   readonly data_path: string;
   readonly journal: Settings['journal'] & { readonly replication_factor: number };
-  /** @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new ones are held back. */
+  /**
+   * @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new rules wait for a restart
+   * or a confirmation (access/interim-rules.ts in mqtt-broker).
+   */
   readonly interimRules?: (RuleList & { readonly bounds: readonly RuleList[] }) | undefined;
-  /** @internal The rules that the broker had before its first login, while that awaits a restart. */
+  /**
+   * @internal The access rules from before the first login method was configured, while that method awaits a restart.
+   */
   readonly rulesBeforeLogin?: RuleList | undefined;
 }
 

@@ -1,6 +1,6 @@
 // Looks for secrets in a file that the cluster stores. Stored revisions are parsed again at each start, so a new
 // pattern must only warn. If it refused the file, an upgraded node could not load a revision that is already stored.
-// Pure.
+// This file has no side effects.
 
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import type { Assignment } from './setting-assignment.js';
@@ -22,10 +22,16 @@ function isPlainWords(text: string): boolean {
   return words.length > 0 && words.every(isWord) && words.join('').length >= 4 * words.length;
 }
 
+/**
+ * Whether a URL so clearly contains a secret that a file with it is not stored. Long runs of plain words are allowed.
+ */
 export const isRefusedUrl = (url: string): boolean =>
   maskUrl(url) !== url || isSecretUrl(url.replace(/[a-z\d]{20,}/gi, (run) => (isPlainWords(run) ? 'words' : run)));
 
-/** Also finds a token in base64url, whose `-` and `_` interrupt its letters and digits. */
+/**
+ * Whether a URL deserves a warning. Beyond isRefusedUrl(), it finds a token in base64url, whose `-` and `_` interrupt
+ * its letters and digits.
+ */
 function isSuspectUrl(url: string): boolean {
   const runs = url.replace(/^[^/]*\/\/[^/?]*/, '').match(/[\w-]{20,}/g) ?? [];
   return isRefusedUrl(url) || runs.some((run) => /[a-z]/.test(run) && /[A-Z]/.test(run) && !isPlainWords(run));
@@ -41,12 +47,12 @@ export const mayBeSecret = (assignment: Pick<Assignment, 'path' | 'value'>): boo
  */
 export function secretOnlyBridges(assignments: readonly Assignment[]): Set<string> {
   const ofBridges = assignments.filter(({ path }) => path[0] === 'bridges');
-  const isAdded = (one: Assignment): boolean => isSecret(one) || mayBeSecret(one);
-  const names = new Set(ofBridges.filter(isAdded).map(({ path }) => path[1] ?? ''));
+  const isSecretOrSuspect = (one: Assignment): boolean => isSecret(one) || mayBeSecret(one);
+  const names = new Set(ofBridges.filter(isSecretOrSuspect).map(({ path }) => path[1] ?? ''));
   // Keep a bridge with a value that is not text, so that validation reports it.
   const isText = (value: unknown): boolean =>
     typeof value === 'string' || (typeof value === 'object' && Object.values(value ?? {}).every(isText));
-  for (const one of ofBridges) if (!isAdded(one) || !isText(one.value)) names.delete(one.path[1] ?? '');
+  for (const one of ofBridges) if (!isSecretOrSuspect(one) || !isText(one.value)) names.delete(one.path[1] ?? '');
   return names;
 }
 
@@ -102,16 +108,16 @@ export function secretWarnings(
   { name, text }: { readonly name: string; readonly text: string },
   assignments: readonly Assignment[],
 ): string[] {
-  const ofValues = assignments.filter(mayBeSecret).map(({ origin, path }) => {
+  const valueWarnings = assignments.filter(mayBeSecret).map(({ origin, path }) => {
     const key = path.join('.');
     return `${origin}: ${key} may contain a secret, and is stored. If so, remove it here, and ${secretAdvice(key)}`;
   });
-  const ofComments = linesOf(name, text).flatMap((line) => {
+  const commentWarnings = linesOf(name, text).flatMap((line) => {
     const comment = line.text.match(/"(?:[^"\\]|\\.)*"?|'[^']*'?|#.*/g)?.find((part) => part.startsWith('#')) ?? '';
     const urls = (comment.match(/\b[a-z]{2,12}:\/\/[^\s"']+/g) ?? []).filter((url) => !url.includes('********'));
     return NAMED_SECRET.test(comment) || CREDENTIALS.test(comment) || urls.some(isSuspectUrl)
       ? `${line.origin}: a comment may contain a secret, and is stored. If so, remove it, and ${adviceFor(line, comment)}`
       : [];
   });
-  return [...ofValues, ...ofComments].slice(0, WARNINGS_MAX);
+  return [...valueWarnings, ...commentWarnings].slice(0, WARNINGS_MAX);
 }

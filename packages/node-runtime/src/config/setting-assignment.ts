@@ -4,7 +4,10 @@ import type { Setting } from './schema-key-tree.js';
 /** Receives a warning about a setting that is probably a mistake but does not prevent startup. */
 export type Warn = (warning: string) => void;
 
-/** `earlier`: a name with a unit, or a list of one-line entries in place of tables (setting-forms.ts). */
+/**
+ * How a setting is written (setting-forms.ts). `earlier` is the form of earlier releases: a name with a unit, or a list
+ * of one-line entries in place of tables.
+ */
 export type SettingForm = 'current' | 'earlier';
 
 /** A value for one setting, from one source (file, environment or flag). */

@@ -24,7 +24,10 @@ export function setting<Schema extends z.ZodType>(schema: Schema, facts: Setting
   return schema.meta(typeof facts === 'string' ? { description: facts } : { ...facts });
 }
 
-/** A broker option: an integer within a range, or one of several keywords. */
+/**
+ * A broker option: an integer within a range, or one of several keywords. `sentence` is its description, and `standard`
+ * its default.
+ */
 type OptionSpec = { readonly sentence: string } & (
   | { readonly standard: number; readonly low: number; readonly high: number }
   | { readonly standard: string; readonly choices: readonly string[] }

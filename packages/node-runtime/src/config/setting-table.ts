@@ -1,5 +1,6 @@
-// Says for each setting who owns it, whether it reloads, and what a change of it means. Keys are in the declared form.
-// Each setting of the cluster has its own row. A table that belongs to the node as a whole has one.
+// Says for each setting who owns it, whether it reloads, and what a change of it means. Keys are written as the schema
+// declares them (setting-forms.ts). Each setting of the cluster has its own row. A TOML table that belongs to the node
+// as a whole has a single row.
 
 import {
   advancesItem,
@@ -33,17 +34,18 @@ import {
  * undone.
  */
 export const RISKS = [
-  'tightens',
-  'deletes',
+  'tightens', // a retention or an expiry is lowered, or the default access rule becomes stricter
+  'deletes', // messages may be deleted
   'deletesUncounted',
-  'removes',
-  'isPermanent',
-  'movesSecret',
-  'unprotects',
-  'liftsLimit',
+  'removes', // a stream or a bridge is removed
+  'isPermanent', // no rollback can undo the change
+  'movesSecret', // a secret goes to another host
+  'unprotects', // a protection is dropped
+  'liftsLimit', // a limit rises because the new file omits it
 ] as const;
 export type Risk = (typeof RISKS)[number];
 
+/** The facts about one setting. A field that is named after a risk has the condition under which a change has it. */
 export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   readonly owner: 'cluster' | 'node';
   /** The component that applies a new value while the node runs. If absent, the value takes effect after a restart. */
@@ -59,9 +61,9 @@ export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   readonly independent?: Condition;
   /** The setting determines the username, or the rules of a login. */
   readonly supplies?: 'username' | 'rules';
-  /** For a queue option: the flag of `queues add` that resets it. */
+  /** For a queue option: the flag and value with which the command `queues add` resets it. */
   readonly resetBy?: string;
-  /** A table with a filter resets this option by omitting it. Otherwise, an omitted option keeps its value. */
+  /** For a queue option: omitting it resets it, if `[queues.NAME]` has a filter. Otherwise, it keeps its value. */
   readonly followsTable?: true;
 }
 
@@ -77,11 +79,12 @@ export const ACCESS_SETTINGS: readonly string[] = [
   'kafka.tls',
 ];
 
-type Meaning = Omit<SettingRow, 'owner' | 'reloads'>;
+/** The part of a row that classifies a change. */
+type ChangeRules = Omit<SettingRow, 'owner' | 'reloads'>;
 
 const NODE: SettingRow = { owner: 'node' };
-const onReload = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', reloads: 'broker', ...meaning });
-const onRestart = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', ...meaning });
+const onReload = (meaning: ChangeRules = {}): SettingRow => ({ owner: 'cluster', reloads: 'broker', ...meaning });
+const onRestart = (meaning: ChangeRules = {}): SettingRow => ({ owner: 'cluster', ...meaning });
 
 const ALLOW = /^\s*allow/;
 const DENY = /^\s*deny/;
@@ -89,29 +92,30 @@ const EXCLUSION = /^\s*-/;
 const deniesMore = either(advancesItem(DENY), losesItem(ALLOW));
 const hadNoItems: Condition = ({ before }) => Array.isArray(before) && before.length === 0;
 const hasKeys = (jwt: ValueChange['tableBefore']): boolean => (jwt?.['jwks_url'] ?? jwt?.['key_file']) !== undefined;
-const checkedTokens: Condition = ({ tableBefore }) => hasKeys(tableBefore);
-const checksTokens: Condition = ({ tableAfter }) => hasKeys(tableAfter);
+const verifiedTokensBefore: Condition = ({ tableBefore }) => hasKeys(tableBefore);
+const verifiesTokensAfter: Condition = ({ tableAfter }) => hasKeys(tableAfter);
 const admitsSameClients: Condition = ({ path }) => /^(cert|key|advertise|max_connections)$/.test(path.at(-1) ?? '');
-const receives: Condition = ({ tableBefore: bridge }) => [bridge?.['in'] ?? []].flat().length > 0;
+const hadInboundRoutes: Condition = ({ tableBefore: bridge }) => [bridge?.['in'] ?? []].flat().length > 0;
 /** Unlike a queue, a share group loses its backlog with its last member. */
 const isShareGroup: Condition = ({ tableAfter: queue }) => queue?.['filter'] === undefined;
 
-const TUNING: Meaning = { harmless: always };
-const MAXIMUM: Meaning = { harmless: raised, liftsLimit: all(omitted, raised) };
-const OPTIONAL_LIMIT: Meaning = { harmless: loosened, liftsLimit: all(omitted, loosened) };
-const RETENTION: Meaning = { harmless: loosened, tightens: all(tableKept, tightened) };
-const EXPIRY: Meaning = { harmless: raised, tightens: lowered };
-const PROTECTION: Meaning = { unprotects: omitted };
-const INDEPENDENT: Meaning = { independent: always };
-const TOKEN_CHECK: Meaning = { ...PROTECTION, independent: not(either(checkedTokens, checksTokens)) };
+/** Rules that several settings share, named after the kind of setting. */
+const TUNING: ChangeRules = { harmless: always };
+const MAXIMUM: ChangeRules = { harmless: raised, liftsLimit: all(omitted, raised) };
+const OPTIONAL_LIMIT: ChangeRules = { harmless: loosened, liftsLimit: all(omitted, loosened) };
+const RETENTION: ChangeRules = { harmless: loosened, tightens: all(tableKept, tightened) };
+const EXPIRY: ChangeRules = { harmless: raised, tightens: lowered };
+const PROTECTION: ChangeRules = { unprotects: omitted };
+const INDEPENDENT: ChangeRules = { independent: always };
+const TOKEN_CHECK: ChangeRules = { ...PROTECTION, independent: not(either(verifiedTokensBefore, verifiesTokensAfter)) };
 /** A client that returns under another name ends its former session. */
-const USERNAME: Meaning = { ...PROTECTION, deletes: always, supplies: 'username' };
-const AUTHORIZER: Meaning = { ...PROTECTION, deletes: isSet };
-const CLAIMS: Meaning = { harmless: appended, independent: appended };
-const IN_NEW_TABLE: Meaning = { harmless: tableAdded };
-const QUOTA: Meaning = { ...OPTIONAL_LIMIT, harmless: either(tableAdded, loosened) };
-const STREAM_RETENTION: Meaning = { ...RETENTION, harmless: either(tableAdded, loosened) };
-const BRIDGE_LOGIN: Meaning = { unprotects: all(tableKept, omitted) };
+const USERNAME: ChangeRules = { ...PROTECTION, deletes: always, supplies: 'username' };
+const AUTHORIZER: ChangeRules = { ...PROTECTION, deletes: isSet };
+const CLAIMS: ChangeRules = { harmless: appended, independent: appended };
+const IN_NEW_TABLE: ChangeRules = { harmless: tableAdded };
+const QUOTA: ChangeRules = { ...OPTIONAL_LIMIT, harmless: either(tableAdded, loosened) };
+const STREAM_RETENTION: ChangeRules = { ...RETENTION, harmless: either(tableAdded, loosened) };
+const BRIDGE_LOGIN: ChangeRules = { unprotects: all(tableKept, omitted) };
 
 export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   cluster_name: NODE,
@@ -163,7 +167,7 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'mqtt.auth.jwt.issuer': onRestart(TOKEN_CHECK),
   'mqtt.auth.jwt.audience': onRestart(TOKEN_CHECK),
   'mqtt.auth.jwt.audience_claim': onRestart(TOKEN_CHECK),
-  'mqtt.auth.jwt.username_claim': onRestart({ ...USERNAME, ...TOKEN_CHECK, deletes: checkedTokens }),
+  'mqtt.auth.jwt.username_claim': onRestart({ ...USERNAME, ...TOKEN_CHECK, deletes: verifiedTokensBefore }),
   'mqtt.auth.jwt.acl_claim': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
   'mqtt.auth.jwt.claims': onRestart(CLAIMS),
   'mqtt.auth.jwt.list_claims': onRestart(),
@@ -302,8 +306,8 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'bridges.NAME.ca': onReload(BRIDGE_LOGIN),
   'bridges.NAME.cert': onReload(BRIDGE_LOGIN),
   'bridges.NAME.key': onReload(BRIDGE_LOGIN),
-  'bridges.NAME.client_id': onReload({ deletes: all(tableKept, receives) }),
-  'bridges.NAME.clean_session': onReload({ deletes: all(tableKept, receives, ({ after }) => after === true) }),
+  'bridges.NAME.client_id': onReload({ deletes: all(tableKept, hadInboundRoutes) }),
+  'bridges.NAME.clean_session': onReload({ deletes: all(tableKept, hadInboundRoutes, ({ after }) => after === true) }),
   'bridges.NAME.max_qos': onReload({ deletes: all(tableKept, ({ after }) => after === 0) }),
   'bridges.NAME.out': onReload({ deletes: all(tableKept, advancesItem(EXCLUSION)) }),
   'bridges.NAME.in': onReload({ deletes: all(tableKept, advancesItem(EXCLUSION)) }),

@@ -49,11 +49,11 @@ export function parseSharedFile({ name, text }: SharedFile, warn = (_warning: st
       const setting = settingAt(one.path);
       return expandPaths(setting ? { ...one, value: asList(one.value, setting) } : one, warn);
     });
-  const { assignments, problems: ofForms } = toDeclaredForm([known], warn);
+  const { assignments, problems: formProblems } = toDeclaredForm([known], warn);
   const problems = [
     ...skipped.map(({ problem }) => problem),
     ...explainUnknownKeys(written.filter(({ path }) => !isSetting(path))),
-    ...ofForms,
+    ...formProblems,
     ...assignments.flatMap((one) => whyNotShared(one) ?? []),
     ...secretsInComments(name, text),
   ];
@@ -88,27 +88,29 @@ function whyNotShared(assignment: Assignment): string | undefined {
 /** Stands in for a missing URL, so that the other settings can be validated. */
 const MISSING_URL = 'https://missing.invalid';
 
-/** Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
+/**
+ * Returns the node's configuration with the cluster settings of the file. Errors: CONFIG_UNREADABLE, CONFIG_INVALID.
+ */
 export function withSharedFile(own: LoadedConfig, file: SharedFile): SharedConfig {
   const warnings: string[] = [];
   const shared = parseSharedFile(file, (warning) => warnings.push(warning));
   const sharedKeys = new Set(shared.map(keyOf));
   const bridges = new Set(shared.flatMap(({ path }) => (path[0] === 'bridges' ? (path[1] ?? []) : [])));
-  const added = (own.assignments ?? []).filter((one) => {
+  const addedSecrets = (own.assignments ?? []).filter((one) => {
     const key = keyOf(one);
     const [table, name = '', setting] = one.path;
     if (!isClusterSetting(key) || sharedKeys.has(key)) return false;
     if (table === 'bridges') return bridges.has(name) && (isSecret(one) || setting === 'url');
     return isSecret(one) && (file.secrets?.includes(key) ?? true);
   });
-  const secrets = [...new Set(added.flatMap(secretKeysOf))].sort();
+  const secrets = [...new Set(addedSecrets.flatMap(secretKeysOf))].sort();
   const urls = [...bridges].map((name) => `bridges.${name}.url`).filter((key) => !sharedKeys.has(key));
   const missingSecrets = [...new Set([...(file.secrets ?? []), ...urls])].filter((key) => !secrets.includes(key));
   const standIns = missingSecrets
     .filter((key) => key.endsWith('url'))
     .map((key) => ({ path: key.split('.'), value: MISSING_URL, origin: 'missing' }));
-  const ofNode = (own.assignments ?? []).filter((one) => !isClusterSetting(keyOf(one)));
-  const { valid, problems } = validate([...ofNode, ...shared, ...added, ...standIns], []);
+  const nodeSettings = (own.assignments ?? []).filter((one) => !isClusterSetting(keyOf(one)));
+  const { valid, problems } = validate([...nodeSettings, ...shared, ...addedSecrets, ...standIns], []);
   if (valid === undefined || problems.length > 0) throw new InvalidSettings('CONFIG_INVALID', problems);
   for (const [name, bridge] of Object.entries(valid.settings.bridges))
     if (missingSecrets.includes(`bridges.${name}.url`)) bridge.url = [];
@@ -132,10 +134,12 @@ export function readSharedFile(file: SharedFile): LoadedConfig {
   const { valid, problems } = validate([...standIns, ...parseSharedFile(file)], [], fieldSchema);
   if (valid === undefined || problems.length > 0) throw new InvalidSettings('CONFIG_INVALID', problems);
   const { settings, given, origins } = valid;
+  // Placeholders for the node's settings that the type requires.
   const config = { ...settings, advertise_host: '', journal: { ...settings.journal, replication_factor: 1 } };
   return { config, given, origins };
 }
 
+/** The node's warnings, without those about secrets that wait for a stored configuration. */
 const ownWarnings = ({ warnings = [], unusedSecrets = [] }: LoadedConfig): string[] =>
   warnings.filter((warning) => !unusedSecrets.includes(warning));
 

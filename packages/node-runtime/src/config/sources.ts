@@ -74,12 +74,12 @@ export function parseFileContents(file: string, original: string, warn: Warn): F
   const { text, tables, skipped } = parseLeniently(file, original);
   assertShallow(file, tables);
   const lines = findTomlLines(text);
-  const written = text.split('\n');
+  const lineTexts = text.split('\n');
   const assignments = [...leaves(tables, [])].map(({ path, value }) => {
     const line = lineOf(lines, path);
     const origin = line === undefined ? file : `${file}:${line}`;
     // A user may mean ten thousand by 10.000, but TOML parses it as a float, which validates as the integer 10.
-    if (Number.isInteger(value) && value !== 0 && hasThousandsSeparator(written[(line ?? 0) - 1], path, value))
+    if (Number.isInteger(value) && value !== 0 && hasThousandsSeparator(lineTexts[(line ?? 0) - 1], path, value))
       warn(
         `${origin}: ${path.join('.')} = ${value}.000 means ${value}. Write ${value}000 or ${value}_000 for thousands`,
       );

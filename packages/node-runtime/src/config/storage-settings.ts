@@ -78,7 +78,9 @@ const s3 = z
 const TYPES = ['journal', 'memory', 'level', 'postgres', 's3', 'redis'] as const;
 type StorageType = (typeof TYPES)[number];
 
-/** Matches `redis telemetry/#`, `default telemetry/alarms/#`, `redis` and `-redis`. */
+/**
+ * Matches `redis telemetry/#`, `default telemetry/alarms/#`, `redis`, and `-redis`, which discards a storage's data.
+ */
 const RULE = new RegExp(`^(?:(?:default|${TYPES.join('|')}) +\\S.*|-?(?:${TYPES.join('|')}))$`);
 
 /** Backends that support concurrent writers (`capabilities.manyWriters` in their drivers). */
@@ -105,7 +107,7 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
   const single = others.filter((one) => !MANY_WRITERS.includes(one));
   if (single.length > 0)
     return `the storage ${single.join(', ')} supports only one writer, and some topics are stored there`;
-  const abandoned = others.filter((one) => rules.includes(`-${one}`)); // nodes use empty stand-ins
+  const abandoned = others.filter((one) => rules.includes(`-${one}`)); // each node replaces it with an empty one
   if (abandoned.length > 0) return `the data in the storage ${abandoned.join(', ')} is being discarded (storage.rules)`;
   const [inMemory] = Object.entries(settings.streams).find(([, { store }]) => store === 'memory') ?? [];
   return inMemory && `a stream is stored in the memory of one node (streams.${inMemory}.store)`;
@@ -118,8 +120,8 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
  */
 export function oneBrokerBecause(settings: StoragePlaces): string | undefined {
   const external = [settings.storage.type, ...otherStorages(settings)].filter((one) => one !== 'journal');
-  const mayLose = `a failover of ${external.join(', ')} may lose the newest messages; if yours cannot, set mqtt.cluster.brokers = "many" to make all nodes active`;
-  return singleWriterReason(settings) ?? (external.length > 0 ? mayLose : undefined);
+  const failoverReason = `a failover of ${external.join(', ')} may lose the newest messages; if yours cannot, set mqtt.cluster.brokers = "many" to make all nodes active`;
+  return singleWriterReason(settings) ?? (external.length > 0 ? failoverReason : undefined);
 }
 
 export const storage = z

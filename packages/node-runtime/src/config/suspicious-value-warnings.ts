@@ -34,8 +34,12 @@ function mistakeIn(text: string, path: readonly string[]): string | undefined {
   if (!isSecret && !isPathSetting(path) && path.at(-1) !== 'username') return undefined;
   if (VARIABLE.test(text))
     return 'is used literally: variables are not expanded. Write the value itself, or use a ROBUSTMQ_ variable';
-  const ends = text.replace(/[\r\n]+$/, '').replace(/(?<=^.).*(?=.$)/s, '');
-  if (ends === "''" || ends.includes(' ') || oddCharacterIn(ends) !== undefined)
+  const firstAndLastCharacter = text.replace(/[\r\n]+$/, '').replace(/(?<=^.).*(?=.$)/s, '');
+  if (
+    firstAndLastCharacter === "''" ||
+    firstAndLastCharacter.includes(' ') ||
+    oddCharacterIn(firstAndLastCharacter) !== undefined
+  )
     return 'begins or ends with a quote, a space or a typographic character, which is part of the value';
   return undefined;
 }

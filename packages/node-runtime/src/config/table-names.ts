@@ -7,23 +7,24 @@ import { settingAt } from './schema-key-tree.js';
 import type { Assignment, Warn } from './setting-assignment.js';
 import { expandList } from './setting-forms.js';
 
-/** A setting of a named table, or a key of a map. */
-interface Named {
+/** A name that the operator chose, as it occurs in one assignment: that of a named table, or a key of a map. */
+interface NameUse {
   readonly assignment: Assignment;
   /** The dotted key above the name. */
   readonly parent: string;
   readonly name: string;
+  /** The index of the name in the assignment's path. */
   readonly depth: number;
   readonly isMapKey: boolean;
 }
 
 const ignore = (): void => {};
 
-function namedIn(assignment: Assignment): Named[] {
+function namedIn(assignment: Assignment): NameUse[] {
   const { path } = assignment;
   const key = path.join('.');
   if (EARLIER_LISTS.has(key)) return expandList(assignment, { warn: ignore, refuse: ignore }).flatMap(namedIn);
-  const at = (depth: number, name: string, isMapKey: boolean): Named => ({
+  const at = (depth: number, name: string, isMapKey: boolean): NameUse => ({
     assignment,
     parent: path.slice(0, depth).join('.'),
     name,
@@ -38,11 +39,14 @@ function namedIn(assignment: Assignment): Named[] {
   return names.map((name) => at(depth, name, true));
 }
 
-/** A Kafka topic is named after its stream. */
-const foldedKey = ({ parent, name }: Named): string =>
+/**
+ * Returns a key that is equal for names which a variable cannot tell apart. A Kafka topic is named after its stream, so
+ * both have the same key.
+ */
+const foldedKey = ({ parent, name }: NameUse): string =>
   `${parent === 'kafka.topics' ? 'streams' : parent}.${foldName(name)}`;
 
-const hasFilter = (table: readonly Named[], name: string): boolean =>
+const hasFilter = (table: readonly NameUse[], name: string): boolean =>
   table.some((one) => one.name === name && one.assignment.path.at(-1) === 'filter');
 
 /**
@@ -56,7 +60,7 @@ export function matchTableNames(
   warn: Warn,
 ): readonly Assignment[] {
   const isVariable = new Set(variables);
-  const similar = new Map<string, Named[]>();
+  const similar = new Map<string, NameUse[]>();
   for (const one of [...others, ...variables].flatMap(namedIn))
     similar.set(foldedKey(one), [...(similar.get(foldedKey(one)) ?? []), one]);
   const renamed = new Map<Assignment, Assignment>();
@@ -64,28 +68,28 @@ export function matchTableNames(
     const names = new Set(all.map(({ name }) => name));
     if (names.size === 1) continue;
     for (const { assignment, parent, name, depth, isMapKey } of all) {
-      const isSpelledOut = all.some((one) => one.name === name && !isVariable.has(one.assignment));
-      if (isSpelledOut || name !== name.toLowerCase() || assignment.path[depth] !== name) continue;
-      const meant = [...names].filter((other) => other !== name);
+      const isNamedOutsideVariables = all.some((one) => one.name === name && !isVariable.has(one.assignment));
+      if (isNamedOutsideVariables || name !== name.toLowerCase() || assignment.path[depth] !== name) continue;
+      const otherNames = [...names].filter((other) => other !== name);
       // HTTP ignores the case of a header.
-      if (parent.endsWith('.headers') && meant.every((other) => other.toLowerCase() === name)) continue;
-      const [only = ''] = meant;
-      const isDeclaration = isMapKey || (hasFilter(all, name) && (parent === 'queues' || hasFilter(all, only)));
+      if (parent.endsWith('.headers') && otherNames.every((other) => other.toLowerCase() === name)) continue;
+      const [otherName = ''] = otherNames;
+      const isDeclaration = isMapKey || (hasFilter(all, name) && (parent === 'queues' || hasFilter(all, otherName)));
       // One source must not have a table in both forms.
       const isInList = all.some(
         ({ assignment: { form, origin } }) => form === 'earlier' && variables.some((one) => one.origin === origin),
       );
       const why =
-        meant.length > 1
+        otherNames.length > 1
           ? 'several names match'
           : isInList
             ? 'another variable has a list with it'
             : 'it is a declaration of its own';
-      if (meant.length === 1 && !isDeclaration && !isInList)
-        renamed.set(assignment, { ...assignment, path: assignment.path.with(depth, only) });
-      else if (!isSameList(all, assignment))
+      if (otherNames.length === 1 && !isDeclaration && !isInList)
+        renamed.set(assignment, { ...assignment, path: assignment.path.with(depth, otherName) });
+      else if (!areAllFromOneVariable(all, assignment))
         warn(
-          `${assignment.origin} sets ${parent}.${name}, not ${meant.map((other) => `${parent}.${other}`).join(' or ')}, because ${why}. To name the other one, use the file or --set`,
+          `${assignment.origin} sets ${parent}.${name}, not ${otherNames.map((other) => `${parent}.${other}`).join(' or ')}, because ${why}. To name the other one, use the file or --set`,
         );
     }
   }
@@ -93,6 +97,6 @@ export function matchTableNames(
 }
 
 /** Whether one variable spells out both names, as an inline table can. */
-function isSameList(all: readonly Named[], { origin }: Assignment): boolean {
+function areAllFromOneVariable(all: readonly NameUse[], { origin }: Assignment): boolean {
   return all.every(({ assignment }) => assignment.origin === origin);
 }

@@ -11,6 +11,7 @@ const DAY_MS = 24 * HOUR_MS;
 const ZONE_FILE_BYTES_MAX = 65_536;
 const NAME = '(?:[A-Za-z]{3,}|<[\\w+-]{3,}>)';
 const TIME = '[+-]?\\d{1,3}(?::\\d\\d){0,2}';
+/** The start or end of daylight saving time: `,M<month>.<week>.<weekday>/<time>`. */
 const CHANGE = `,M(\\d\\d?)\\.([1-5])\\.([0-6])(?:/(${TIME}))?`;
 const POSIX_RULE = new RegExp(`^${NAME}(${TIME})(?:${NAME}(${TIME})?${CHANGE}${CHANGE})?$`);
 /** Intl also accepts abbreviations such as IST, which are ambiguous and name no zone file. */

@@ -24,10 +24,12 @@ export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   const path = pathAtLine(text, mistake.line);
   if (/redefine/.test(mistake.reason)) return explainDuplicate(path, before) ?? mistake.reason;
   const [, key = '', value] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(written) ?? [];
-  const odd = CURLY.test(value ?? '') ? undefined : oddCharacterIn(written.replace(/"[^"]*"|'[^']*'|#.*|\t/g, ''));
+  const oddCharacter = IN_CURLY_QUOTES.test(value ?? '')
+    ? undefined
+    : oddCharacterIn(written.replace(/"[^"]*"|'[^']*'|#.*|\t/g, ''));
   const isSecret = settingAt(path)?.secret === true || MAY_HOLD_SECRET.test(written);
-  if (odd !== undefined) return `the line contains ${odd}: retype it`;
-  if (value === undefined) return noAssignment(written) ?? mistake.reason;
+  if (oddCharacter !== undefined) return `the line contains ${oddCharacter}: retype it`;
+  if (value === undefined) return explainLineWithoutAssignment(written) ?? mistake.reason;
   const suggest = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
   const unit = quantityAt(path)?.unit ?? unitOf(key);
   const advice = unit && !isSecret && quantityAdvice(key, value.replace(/\s+#.*$/, ''), unit);
@@ -47,7 +49,7 @@ function explainDuplicate(path: readonly string[], before: TomlLines): string | 
   return `${there} is already defined in line ${line}: put all its settings there, and set each only once`;
 }
 
-function noAssignment(written: string): string | undefined {
+function explainLineWithoutAssignment(written: string): string | undefined {
   const line = written.trim();
   if (line.startsWith('```')) return 'this is a Markdown code fence: remove the line';
   if (line.startsWith('[')) return `a table header must be [name] on its own line, not ${line.replace(/=.*/, '= …')}`;
@@ -63,11 +65,11 @@ type Suggest = (better: string) => string;
 
 const EMPTY_VALUE = /^(#.*)?$/;
 /** Matches a value in typographic quotes, as inserted by word processors. */
-const CURLY = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
+const IN_CURLY_QUOTES = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
 
 function valueMistake(value: string, suggest: Suggest): string | undefined {
   if (EMPTY_VALUE.test(value)) return 'there is no value after =';
-  const curly = CURLY.exec(value)?.[1];
+  const curly = IN_CURLY_QUOTES.exec(value)?.[1];
   if (curly !== undefined) return `text needs straight quotes: ${suggest(quoted(curly))}`;
   if (/^["']/.test(value)) return textMistake(value, suggest);
   if (/^[[{]/.test(value)) return undefined;

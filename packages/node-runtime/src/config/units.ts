@@ -22,6 +22,10 @@ const UNITS: readonly Unit[] = [
   { quantity: 'size', suffix: '_bytes', publicSuffix: '_size', scale: 1 },
 ];
 
+/**
+ * For each kind of quantity: its syntax, its units in descending order, how to write zero, its parser, and a function
+ * that returns advice for an ambiguous value.
+ */
 export const QUANTITIES = {
   duration: {
     pattern: DURATION_SHAPE,
@@ -79,7 +83,10 @@ export function quantityAdvice(name: string, value: unknown, unit: Unit): string
   return ambiguity && `set ${publicName(name)}; ${ambiguity}`;
 }
 
-/** Removes the unit from a description, which the broker's numeric option shares. */
+/**
+ * Removes phrases such as "in milliseconds" from a description. They are there for the broker's numeric option, which
+ * has the same description, but users write the unit in the value.
+ */
 export function publicDescription(declaredName: string, description: string): string {
   const unit = unitOf(declaredName);
   if (unit === undefined) return description;
