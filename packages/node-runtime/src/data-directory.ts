@@ -5,7 +5,7 @@
 //   id            UUID generated at creation, used to recognize a copied or recreated directory
 //   cluster_name, node_id   as configured at creation; immutable
 //   metadata      "etcd" if the node's metadata is in etcd, absent for the embedded backend; immutable
-//   inherits      true if a broker without shared settings takes those of the cluster; absent up to 0.7.0
+//   inherits      true if a broker with no cluster settings of its own uses the cluster's; absent up to 0.7.0
 //   created       ISO 8601, informational
 // The file is written to identity.json.tmp, synced and renamed, and then the directory is synced. After a crash it is
 // therefore either complete or absent. Only join.json precedes it, so if it is absent, nothing was acknowledged.
@@ -33,12 +33,13 @@ export const DATA_FORMAT = 1;
 const IMPORTED_FORMAT = 2;
 
 const IDENTITY_FILE = 'identity.json';
+/** A longer wait for the lock is logged. */
 const LOCK_NOTICE_MS = 3_000;
 const IDENTITY_BYTES_MAX = 64 * 1024;
 
 /**
- * Files allowed in an uninitialized directory: the lock, an incomplete identity file, join.json, and files created by file
- * systems.
+ * Files allowed in an uninitialized directory: the lock, an incomplete identity file, join.json, and files created by
+ * file systems.
  */
 const IGNORED_FILES = /^(LOCK(-.*)?|identity\.json\.tmp|join\.json(\.tmp)?|lost\+found|\..*)$/;
 
@@ -78,7 +79,10 @@ export interface DataDirectory extends AsyncDisposable {
   /** The UUID of this directory. The lock guarantees that only one process uses it. */
   readonly id: string;
   readonly state: 'new' | 'existing';
-  /** @internal False if 0.7.0 or an earlier release created it. Its broker may then have served without a file. */
+  /**
+   * @internal Whether a broker with no cluster settings of its own uses the cluster's. False if 0.7.0 or an earlier
+   * release created the directory, because its broker may have served without a configuration file.
+   */
   readonly inheritsSettings?: boolean;
   /** @internal Aborts if another machine has taken the directory over. */
   readonly lost?: AbortSignal | undefined;
@@ -169,6 +173,7 @@ async function withPathErrors<Result>(path: string, work: () => Promise<Result>)
   }
 }
 
+/** Returns the beginning of a sentence that continues with "data_path … to another directory". */
 function adviceFor(why: string): string {
   if (/^(ENOSPC|EDQUOT)/.test(why)) return 'Free some disk space, or set';
   if (/^(EACCES|EPERM)/.test(why)) return 'Give this user write permission, or set';
@@ -178,8 +183,8 @@ function adviceFor(why: string): string {
 async function rejectForeignFiles(disk: Disk, path: string): Promise<void> {
   const names = await disk.list(path);
   // A node that is waiting to join writes server.json before it has an identity file.
-  const isOfJoin = (name: string) => names.includes('join.json') && name.startsWith('server.json');
-  const foreign = names.filter((name) => !IGNORED_FILES.test(name) && !isOfJoin(name));
+  const isFromJoiningNode = (name: string) => names.includes('join.json') && name.startsWith('server.json');
+  const foreign = names.filter((name) => !IGNORED_FILES.test(name) && !isFromJoiningNode(name));
   if (foreign.length === 0 || names.includes(IDENTITY_FILE)) return;
   throw new RuntimeError(
     'DATA_PATH_UNUSABLE',

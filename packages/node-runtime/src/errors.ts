@@ -170,5 +170,5 @@ export class RuntimeError extends CodedError<RuntimeErrorCode> {
 }
 shareClassIdentity(RuntimeError, 'RuntimeError');
 
-/** The node runs, but with another secret or certificate. */
+/** The node that was called is running, but has another secret or certificate than the caller. */
 export class CredentialMismatch extends RuntimeError {}

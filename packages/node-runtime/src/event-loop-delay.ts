@@ -20,6 +20,7 @@ export class EventLoopDelayMonitor {
   #intervalStartMs = 0;
   /** The loop's total busy time at the last observation. */
   #busyMs = 0;
+  /** The event-loop iterations observed in the current interval. */
   #iterations = 0;
   /** When a real timer is due. Its lateness reveals a process that was paused while it waited for I/O. */
   #wakeUpMs = 0;
@@ -43,6 +44,7 @@ export class EventLoopDelayMonitor {
     if (this.#state !== 'running') return;
     const nowMs = systemClock.now();
     const busyMs = nowMs - performance.nodeTiming.idleTime;
+    // Assume that all new busy time came last. Until it began, a real timer would have fired punctually.
     const blockedSinceMs = Math.min(nowMs - (busyMs - this.#busyMs), this.#wakeUpMs);
     this.#busyMs = busyMs;
     while (this.#intervalStartMs + RESOLUTION_MS <= blockedSinceMs) this.#record(RESOLUTION_MS);

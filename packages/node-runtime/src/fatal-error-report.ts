@@ -16,7 +16,7 @@ export interface ErrorReport {
 }
 
 export function reportError(thrown: unknown, options: { readonly debug: boolean }): ErrorReport {
-  const { first, later } = unsuppress(thrown);
+  const { first, later } = unwrapSuppressed(thrown);
   const error = translateKnownError(first);
   const lines: string[] = [errorMessage(error) || String(error)];
   // The message of a coded error is self-contained, so its causes are printed only in debug mode.
@@ -38,7 +38,7 @@ export function reportError(thrown: unknown, options: { readonly debug: boolean 
  * Unwraps the SuppressedError that `await using` throws if disposal fails after another error. The original error is
  * reported first and determines the exit code.
  */
-function unsuppress(thrown: unknown): { readonly first: unknown; readonly later: readonly unknown[] } {
+function unwrapSuppressed(thrown: unknown): { readonly first: unknown; readonly later: readonly unknown[] } {
   const later: unknown[] = [];
   let first = thrown;
   while (later.length < CAUSES_MAX && first instanceof Error && 'suppressed' in first) {

@@ -7,7 +7,7 @@ import { RuntimeError } from './errors.js';
  *   - 64 each for refused clients, health probes and authorizer requests;
  *   - 192 for logs, LevelDB, peers, storage backends and Node.js itself.
  */
-const RESERVED = 896;
+const RESERVED_DESCRIPTORS = 896;
 
 /** Headroom for the busiest listener process, because the kernel distributes connections randomly. */
 const IMBALANCE_FACTOR = 1.25;
@@ -41,7 +41,7 @@ export function checkFileDescriptors(need: FileDescriptorNeed): FileDescriptorVe
   const limit = need.limit ?? openFileLimit();
   const needed =
     listenerProcesses === 0
-      ? maxConnections + RESERVED
+      ? maxConnections + RESERVED_DESCRIPTORS
       : Math.max(LIMIT_MIN, Math.ceil((IMBALANCE_FACTOR * maxConnections) / listenerProcesses) + BESIDE_SOCKETS);
   if (limit >= needed) return { kind: 'enough', maxConnections };
   const advice = `Raise it (ulimit -n ${needed}, LimitNOFILE= in systemd, --ulimit nofile= in docker)`;
@@ -51,13 +51,13 @@ export function checkFileDescriptors(need: FileDescriptorNeed): FileDescriptorVe
       `too few file descriptors: the limit is ${limit} and ${maxConnections} connections need ${needed}. ${advice} or lower mqtt.limits.max_connections`,
     );
   }
-  const possible =
+  const possibleConnections =
     listenerProcesses === 0
-      ? limit - RESERVED
+      ? limit - RESERVED_DESCRIPTORS
       : Math.floor((listenerProcesses * socketsWithin(limit)) / IMBALANCE_FACTOR);
   return {
     kind: 'lowered',
-    maxConnections: possible,
-    warning: `the limit of ${limit} open files allows only ${possible} connections. ${advice} for more`,
+    maxConnections: possibleConnections,
+    warning: `the limit of ${limit} open files allows only ${possibleConnections} connections. ${advice} for more`,
   };
 }

@@ -51,6 +51,7 @@ type Phase =
   | { readonly kind: 'stopping' }
   | { readonly kind: 'failed'; readonly why: string };
 
+/** Checks that count as degraded instead of failed while `isSpared` returns true; see spare(). */
 interface Exemption {
   readonly names: readonly string[];
   readonly isSpared: () => boolean;
@@ -59,11 +60,13 @@ interface Exemption {
 export class Health {
   readonly #clock: Clock;
   readonly #starting: () => string | undefined;
+  /** Undefined for a check that is declared, but not bound yet. */
   #checks = new Map<string, Check | undefined>();
   #phase: Phase = { kind: 'running' };
   #standbyReason: string | undefined;
   #exemptions: readonly Exemption[] = [];
-  readonly #parts = new Set<{ readonly checks: Map<string, Check>; readonly exemptions: Exemption[] }>();
+  /** What was registered through each part() that has not ended. */
+  readonly #components = new Set<{ readonly checks: Map<string, Check>; readonly exemptions: Exemption[] }>();
 
   constructor({ checks, clock = systemClock, starting = () => undefined }: HealthOptions) {
     this.#clock = clock;
@@ -77,17 +80,17 @@ export class Health {
   }
 
   /**
-   * Returns the checks and exemptions of a component that may stop before the process. They override checks of the same
-   * name until end() removes them.
+   * Returns a scope in which a component that may stop before the process registers its checks and exemptions. They
+   * override checks of the same name until end() removes them.
    */
   part(): Pick<Health, 'bind' | 'spare'> & { end(): void } {
     const exemptions: Exemption[] = [];
     const part = { checks: new Map<string, Check>(), exemptions };
-    this.#parts.add(part);
+    this.#components.add(part);
     return {
       bind: (name, check) => void part.checks.set(name, check),
       spare: (names, isSpared) => void part.exemptions.push({ names, isSpared }),
-      end: () => void this.#parts.delete(part),
+      end: () => void this.#components.delete(part),
     };
   }
 
@@ -125,6 +128,7 @@ export class Health {
     return results.some((result) => !result.ok && result !== NOT_STARTED);
   }
 
+  /** Why this node is on standby; undefined if it is not. */
   get standsBy(): string | undefined {
     return this.#standbyReason;
   }
@@ -162,11 +166,11 @@ export class Health {
   }
 
   #allChecks(): ReadonlyMap<string, Check | undefined> {
-    return new Map([...this.#checks, ...[...this.#parts].flatMap(({ checks }) => [...checks])]);
+    return new Map([...this.#checks, ...[...this.#components].flatMap(({ checks }) => [...checks])]);
   }
 
   #applyExemptions(name: string, result: CheckResult): CheckResult {
-    const all = [...this.#exemptions, ...[...this.#parts].flatMap(({ exemptions }) => exemptions)];
+    const all = [...this.#exemptions, ...[...this.#components].flatMap(({ exemptions }) => exemptions)];
     if (result.ok || !all.some(({ names, isSpared }) => names.includes(name) && isSpared())) return result;
     return { ok: true, degraded: true, detail: result.reason };
   }

@@ -21,7 +21,7 @@ export function skipProxyHeaders(
   server: Server,
   { trusted, timeoutMs, clock }: ProxyHeaderOptions,
 ): ReadonlySet<Socket> {
-  const awaited = new Set<Socket>();
+  const awaitingHeader = new Set<Socket>();
   const proxies = new AddressSet(trusted, (message) => new RuntimeError('CONFIG_INVALID', message));
   const listeners = server.listeners('connection');
   const accept = (socket: Socket): void => {
@@ -34,7 +34,7 @@ export function skipProxyHeaders(
     const timer = clock.setTimer(timeoutMs, destroy);
     const release = (): void => {
       timer.cancel();
-      awaited.delete(socket);
+      awaitingHeader.delete(socket);
       socket.off('readable', onReadable).off('end', destroy);
     };
     const onReadable = (): void => {
@@ -45,8 +45,8 @@ export function skipProxyHeaders(
       socket.unshift(bytes.subarray(header.kind === 'header' ? header.length : 0));
       process.nextTick(accept, socket); // a stream notices only in the next tick that its `readable` listener is gone
     };
-    awaited.add(socket);
+    awaitingHeader.add(socket);
     socket.on('readable', onReadable).on('error', destroy).once('end', destroy).once('close', release);
   });
-  return awaited;
+  return awaitingHeader;
 }

@@ -84,8 +84,9 @@ export async function startHttpServer(
 ): Promise<HttpServer> {
   const { log = nullLogger, clock = systemClock } = deps;
   const routes = routesOf(deps, clock);
-  const waiting = new Map<string, Exchange[]>();
-  const dual = createHttpServer(
+  /** The unanswered requests of each connection, oldest first. */
+  const requestsByConnection = new Map<string, Exchange[]>();
+  const dualServer = createHttpServer(
     {
       requestTimeout: REQUEST_MS_MAX,
       headersTimeout: REQUEST_MS_MAX,
@@ -96,13 +97,13 @@ export async function startHttpServer(
       const { socket } = request;
       request.url = originForm(request.url);
       const exchange = { socket, request, response, routes, others: deps.others, refuses: deps.refuses, log };
-      const peer = peerOf(socket);
-      const others = waiting.get(peer);
-      if (others === undefined) {
-        const own = [exchange];
-        waiting.set(peer, own);
-        void respondInOrder(own, clock).finally(() => waiting.delete(peer));
-      } else if (others.length < PIPELINED_MAX) others.push(exchange);
+      const connectionKey = connectionKeyOf(socket);
+      const queue = requestsByConnection.get(connectionKey);
+      if (queue === undefined) {
+        const newQueue = [exchange];
+        requestsByConnection.set(connectionKey, newQueue);
+        void respondInOrder(newQueue, clock).finally(() => requestsByConnection.delete(connectionKey));
+      } else if (queue.length < PIPELINED_MAX) queue.push(exchange);
       else if (!socket.destroyed) {
         log.warn(
           { address: socket.remoteAddress },
@@ -113,15 +114,15 @@ export async function startHttpServer(
     },
     tls,
   );
-  const { server, useCertificate } = dual;
+  const { server, useCertificate } = dualServer;
   server.timeout = IDLE_MS_MAX;
-  const awaited = skipProxyHeaders(server, { trusted: proxies, timeoutMs: REQUEST_MS_MAX, clock });
-  const full = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1 });
+  const awaitingProxyHeader = skipProxyHeaders(server, { trusted: proxies, timeoutMs: REQUEST_MS_MAX, clock });
+  const limitWarnings = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1 });
   limitConnections(server, {
     max: CONNECTIONS_MAX,
-    isBusy: (socket) => waiting.has(peerOf(socket)),
+    isBusy: (socket) => requestsByConnection.has(connectionKeyOf(socket)),
     onFull: ({ remoteAddress: address }) =>
-      full.log({ address }, `closed an HTTP connection because the limit of ${CONNECTIONS_MAX} is reached`),
+      limitWarnings.log({ address }, `closed an HTTP connection because the limit of ${CONNECTIONS_MAX} is reached`),
   });
   server.maxHeadersCount = HEADERS_MAX;
   await listen(server, bind);
@@ -131,8 +132,8 @@ export async function startHttpServer(
 
   let closing: Promise<void> | undefined;
   const close = () => {
-    for (const socket of awaited) socket.destroy();
-    closing ??= closeWithin(dual, clock);
+    for (const socket of awaitingProxyHeader) socket.destroy();
+    closing ??= closeWithin(dualServer, clock);
     return closing;
   };
   return { address, useCertificate, close, [Symbol.asyncDispose]: close };
@@ -261,7 +262,7 @@ function listen(server: Server, bind: Address): Promise<void> {
 }
 
 /** Identifies a connection by its remote address, which a TLS socket shares with the underlying TCP socket. */
-const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
+const connectionKeyOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 function closeWithin({ server, ...connections }: DualProtocolServer, clock: Clock): Promise<void> {
   return new Promise((resolve) => {

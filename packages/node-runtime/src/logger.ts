@@ -15,8 +15,8 @@ import { flattenError } from './fatal-error-report.js';
 import { type LogDestination, StdoutLogWriter } from './stdout-log-writer.js';
 
 /** The maximum length of a string field, in characters. */
-const TEXT_MAX = 1000;
-const MESSAGE_MAX = 8000;
+const FIELD_CHARACTERS_MAX = 1000;
+const MESSAGE_CHARACTERS_MAX = 8000;
 
 export interface LoggerOptions {
   /** The `[log]` table of the configuration. */
@@ -49,6 +49,7 @@ export interface NodeLogger extends Required<RuntimeLogger> {
   readonly isJson?: boolean;
   /** Returns why lines are not being written. @internal */
   readonly problem?: () => string | undefined;
+  /** Writes unformatted lines between the log lines. Undefined unless the log is pretty-printed to a terminal. */
   readonly show: ((lines: readonly string[]) => void) | undefined;
   child(fields: object): NodeLogger;
 }
@@ -79,8 +80,12 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       hooks: {
         logMethod(given, method) {
           const [fields, message] = given;
-          if (typeof fields === 'string') method.apply(this, [truncated(fields, MESSAGE_MAX)]);
-          else method.apply(this, [fields, typeof message === 'string' ? truncated(message, MESSAGE_MAX) : message]);
+          if (typeof fields === 'string') method.apply(this, [truncated(fields, MESSAGE_CHARACTERS_MAX)]);
+          else
+            method.apply(this, [
+              fields,
+              typeof message === 'string' ? truncated(message, MESSAGE_CHARACTERS_MAX) : message,
+            ]);
         },
       },
     },
@@ -99,7 +104,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     flush: () => destination.flush(),
     show: isPretty && destination.isTerminal ? show : undefined,
   };
-  // pino's methods fit the shape, and children inherit from their parent
+  // The cast is safe: pino has the other methods of NodeLogger, and its child loggers inherit the added ones.
   return Object.assign(logger, added) as unknown as NodeLogger;
 }
 
@@ -136,12 +141,13 @@ function withoutDuplicateKeys(baseFields: LoggerOptions['fields'] = {}, fields: 
 function withTruncatedStrings(fields: object): Record<string, unknown> {
   const short: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    const shorten = (one: unknown): unknown => (typeof one === 'string' ? truncated(one, TEXT_MAX) : one);
+    const shorten = (one: unknown): unknown => (typeof one === 'string' ? truncated(one, FIELD_CHARACTERS_MAX) : one);
     short[name] = Array.isArray(value) ? value.map(shorten) : shorten(value);
   }
   return short;
 }
 
+/** Masks passwords before the final cut, because a URL that was cut short might not be recognized. */
 const truncated = (text: string, charactersMax: number): string =>
   text.length <= charactersMax
     ? maskUrlsIn(text)

@@ -33,7 +33,10 @@ export interface NodeMetrics extends PrometheusMetrics {
   part(): NodeMetrics & { end(): void };
 }
 
-/** Creates a registry with the process metrics: memory, CPU, event-loop delay and garbage collection. */
+/**
+ * Creates a registry with the process metrics: memory, CPU, event-loop delay and garbage collection. The measurement of
+ * the delay stops when `closed` aborts.
+ */
 export function createMetrics(
   labels: Readonly<Record<string, string>> = {},
   clock: Clock = systemClock,
@@ -59,7 +62,10 @@ export function createMetrics(
 
 let defaults: Registry | undefined;
 
-/** All registries share these, because prom-client cannot stop their monitors, which keep their registry in memory. */
+/**
+ * Returns prom-client's default metrics. All registries share them, because prom-client cannot stop their monitors,
+ * which keep their registry in memory.
+ */
 function defaultMetrics(): Metric[] {
   if (defaults === undefined) {
     defaults = new Registry();
@@ -104,11 +110,12 @@ class ProcessRegistry extends Registry {
   }
 }
 
-function wrapRegistry(registry: Registry, onName: (name: string) => void): NodeMetrics {
+/** `onRegistered` is called with the name of each metric that is registered through the result. */
+function wrapRegistry(registry: Registry, onRegistered: (name: string) => void): NodeMetrics {
   const register = (metric: CallbackMetric | UnlabeledHistogram): void => {
     // Values are read at scrape time instead of being stored in prom-client. The registry uses only name and get().
     registry.registerMetric(metric as unknown as Metric);
-    onName(metric.name);
+    onRegistered(metric.name);
   };
   return {
     contentType: registry.contentType,
@@ -127,11 +134,11 @@ function wrapRegistry(registry: Registry, onName: (name: string) => void): NodeM
         state = 'ended';
         for (const one of names.splice(0)) registry.removeSingleMetric(one);
       };
-      const onName = (name: string) => {
+      const onRegistered = (name: string) => {
         if (state === 'open') names.push(name);
         else registry.removeSingleMetric(name); // an abandoned startup may still register metrics
       };
-      return { ...wrapRegistry(registry, onName), end };
+      return { ...wrapRegistry(registry, onRegistered), end };
     },
   };
 }

@@ -65,7 +65,7 @@ export class NodeIdClaim {
       const held = await awaitFreeNodeId(this.#record.nodeId, options, this.#deps);
       const sent = momentOf(clock);
       const { id: lease } = await meta.grantLease(this.#ttlMs, withSignal(signal));
-      if (await this.#write({ over: held, lease, signal })) return { lease, sent };
+      if (await this.#write({ expected: held, lease, signal })) return { lease, sent };
       await meta.revokeLease(lease, withSignal(signal)); // lost a race; retry
     }
     throw takenError(this.#record.nodeId, undefined);
@@ -83,7 +83,7 @@ export class NodeIdClaim {
       const holder = decodeNodeRecord(held.value);
       if (!this.#isOurs(holder)) throw takenError(this.#record.nodeId, holder);
       try {
-        if (await this.#write({ over: held, lease, signal: undefined })) return;
+        if (await this.#write({ expected: held, lease, signal: undefined })) return;
       } catch (error) {
         if (error instanceof MetaError && error.code === 'LEASE_NOT_FOUND') return;
         throw error;
@@ -97,7 +97,7 @@ export class NodeIdClaim {
     return holder.incarnation === this.#record.incarnation || ((await this.#deps.hasExited?.(holder)) ?? true);
   }
 
-  /** Whether the record is of this process or of its directory. */
+  /** Whether this process wrote the record, or another process whose data directory has the same id. */
   #isOurs(holder: NodeRecord | undefined): boolean {
     if (!holder) return false;
     const { incarnation, dataDirectoryId } = this.#record;
@@ -106,11 +106,11 @@ export class NodeIdClaim {
   }
 
   /** Returns false if the key has changed since it was read. */
-  async #write({ over, lease, signal }: WriteOptions): Promise<boolean> {
+  async #write({ expected, lease, signal }: WriteOptions): Promise<boolean> {
     const key = this.#key;
     const { succeeded } = await this.#deps.meta.transact(
       {
-        when: [unchanged(key, over)],
+        when: [unchanged(key, expected)],
         then: [{ put: { key, value: encodeNodeRecord(this.#record), lease } }],
       },
       withSignal(signal),
@@ -178,7 +178,8 @@ function takenError(nodeId: number, holder: NodeRecord | undefined): RuntimeErro
 }
 
 interface WriteOptions {
-  readonly over: KeyValue | undefined;
+  /** The key as it was last read; undefined if it was absent. */
+  readonly expected: KeyValue | undefined;
   readonly lease: LeaseId;
   readonly signal: AbortSignal | undefined;
 }

@@ -6,22 +6,23 @@ import { readdir, stat } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { MetricSample } from '@robustmq/stdx/metrics';
 
-type Kinds = ReadonlyMap<string, number>;
+type CountsByKind = ReadonlyMap<string, number>;
 
 /** A count is cached for this many times as long as the counting took. Counting thus uses at most 0.1% of the time. */
 const CACHE_FACTOR = 1000;
-const DESCRIPTORS = '/proc/self/fd';
+const DESCRIPTOR_DIRECTORY = '/proc/self/fd';
 
 /** A count by kind that is cached briefly. */
 class CachedCount {
   readonly #clock: Clock;
-  readonly #kinds: () => readonly string[];
-  #counted: Kinds = new Map();
+  /** Returns the kind of each item to be counted. */
+  readonly #listKinds: () => readonly string[];
+  #counted: CountsByKind = new Map();
   #cachedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, kinds: () => readonly string[]) {
     this.#clock = clock;
-    this.#kinds = kinds;
+    this.#listKinds = kinds;
   }
 
   byKind(): readonly MetricSample[] {
@@ -32,11 +33,11 @@ class CachedCount {
     return [...this.#read().values()].reduce((sum, count) => sum + count, 0);
   }
 
-  #read(): Kinds {
+  #read(): CountsByKind {
     const fromMs = this.#clock.now();
     if (fromMs < this.#cachedUntilMs) return this.#counted;
     const counted = new Map<string, number>();
-    for (const kind of this.#kinds()) counted.set(kind, (counted.get(kind) ?? 0) + 1);
+    for (const kind of this.#listKinds()) counted.set(kind, (counted.get(kind) ?? 0) + 1);
     const untilMs = this.#clock.now();
     this.#cachedUntilMs = untilMs + (untilMs - fromMs) * CACHE_FACTOR;
     this.#counted = counted;
@@ -68,7 +69,7 @@ export function openHandles(clock: Clock): ReadonlyMap<string, Collector> {
       },
     ],
     ['nodejs_active_resources_total', { help: 'Total number of active resources.', read: () => resources.all() }],
-    ...(existsSync(DESCRIPTORS)
+    ...(existsSync(DESCRIPTOR_DIRECTORY)
       ? [['process_open_fds', { help: 'Number of open file descriptors.', read: openDescriptors }] as const]
       : []),
   ]);
@@ -83,6 +84,6 @@ function activeHandles(): readonly (object | undefined)[] {
 
 /** Since Linux 6.2, the size of the directory is the descriptor count. Older kernels need an asynchronous readdir. */
 async function openDescriptors(): Promise<number> {
-  const { size } = await stat(DESCRIPTORS);
-  return size > 0 ? size : (await readdir(DESCRIPTORS)).length - 1; // excludes the descriptor of readdir itself
+  const { size } = await stat(DESCRIPTOR_DIRECTORY);
+  return size > 0 ? size : (await readdir(DESCRIPTOR_DIRECTORY)).length - 1; // excludes the descriptor of readdir itself
 }

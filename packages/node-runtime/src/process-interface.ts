@@ -7,6 +7,7 @@ import type { SignalSource } from './shutdown-signals.js';
 import { listenForStopRequests } from './stop-channel.js';
 
 export interface ProcessHost extends SignalSource {
+  /** The environment variables. Undefined selects process.env. */
   readonly variables: NodeJS.ProcessEnv | undefined;
   /** Registers a listener for uncaught exceptions and unhandled rejections. */
   onFault(listener: (fault: unknown) => void): void;
@@ -18,7 +19,7 @@ export interface ProcessHost extends SignalSource {
   stayAlive(): () => void;
   /** Writes to standard error immediately. */
   writeError(text: string): void;
-  /** Exits immediately (`now`), or after the output has been flushed or its reader has closed (`read`). */
+  /** `now` exits immediately. `read` first waits until the output has been flushed, or its reader has closed. */
   exit(code: number, when?: 'now' | 'read'): void;
 }
 

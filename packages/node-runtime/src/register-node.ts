@@ -85,7 +85,8 @@ class Registration implements NodeRegistration {
   readonly #closing = new AbortController();
   #state: State = { kind: 'registering' };
   #lease: LeaseId = '';
-  #timer: Timer | undefined;
+  #reregisterTimer: Timer | undefined;
+  /** Why the last heartbeat failed; undefined after a confirmed one. */
   #lastFailure: string | undefined;
   /** The current or most recent re-registration attempt. */
   #reregistering: Promise<void> = Promise.resolve();
@@ -107,7 +108,7 @@ class Registration implements NodeRegistration {
       {
         meta,
         clock,
-        onRenewed: () => this.#confirmed(),
+        onRenewed: () => this.#onLeaseConfirmed(),
         onFailed: (error) => this.#heartbeatFailed(error),
         onExpired: () => {
           log.warn('the lease of this node expired; registering again');
@@ -177,7 +178,7 @@ class Registration implements NodeRegistration {
     if (this.#state.kind === 'registered') await this.#beforeLeaving();
     const wasRegistered = this.#state.kind === 'registered';
     this.#state = { kind: 'closed' };
-    this.#timer?.cancel();
+    this.#reregisterTimer?.cancel();
     this.#renewer.stop();
     this.#closing.abort();
     await this.#reregistering;
@@ -201,10 +202,10 @@ class Registration implements NodeRegistration {
     const { lease, sent } = await this.#claim.acquire(options);
     this.#lease = lease;
     this.#renewer.adopt(lease, later(sent, this.#ttlMs));
-    this.#confirmed();
+    this.#onLeaseConfirmed();
   }
 
-  #confirmed(): void {
+  #onLeaseConfirmed(): void {
     if (this.#state.kind === 'closed') return;
     this.#state = { kind: 'registered', confirmedMs: this.#renewer.heldUntil.nowMs - this.#ttlMs };
     if (this.#lastFailure !== undefined) this.#log.info('heartbeats are confirmed again');
@@ -219,7 +220,7 @@ class Registration implements NodeRegistration {
     } catch (error) {
       this.#heartbeatFailed(error);
       if (this.#state.kind !== 'registered') return;
-      this.#timer = this.#clock.setTimer(this.#heartbeatMs, () => {
+      this.#reregisterTimer = this.#clock.setTimer(this.#heartbeatMs, () => {
         this.#reregistering = this.#reregister();
       });
     } finally {

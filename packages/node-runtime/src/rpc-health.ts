@@ -1,3 +1,6 @@
+// The standard gRPC health service. Nodes also use its `service` field to ask each other three questions: whether a
+// process is alive, whether a data directory is in use, and whether a starting process conflicts with this one.
+
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import {
@@ -27,48 +30,49 @@ export interface GrpcHealthOptions {
   readonly onNewcomer?: (newcomer: Newcomer, caller: string) => void;
 }
 
+/** A process that is starting, and has not registered in the cluster yet. */
 export interface Newcomer {
   readonly clusterName: string;
   readonly nodeId: number;
   readonly processId: string;
 }
 
-const DIRECTORY = 'data-directory/';
+const DIRECTORY_PREFIX = 'data-directory/';
 
 /**
  * Returns the service name for a health check that asks: does a process other than `callerId` use a data directory with
  * this id?
  */
 export const directoryProbeName = (directoryId: string, callerId: string): string =>
-  `${DIRECTORY}${directoryId}/${callerId}`;
+  `${DIRECTORY_PREFIX}${directoryId}/${callerId}`;
 
-const NEWCOMER = 'newcomer/';
+const NEWCOMER_PREFIX = 'newcomer/';
 
 /** The service name with which a starting process introduces itself. The response is ignored. */
 export const introductionName = ({ clusterName, nodeId, processId }: Newcomer): string =>
-  `${NEWCOMER}${clusterName}/${nodeId}/${processId}`;
+  `${NEWCOMER_PREFIX}${clusterName}/${nodeId}/${processId}`;
 
 function newcomerOf(service: string): Newcomer {
-  const [clusterName = '', nodeId = '', processId = ''] = service.slice(NEWCOMER.length).split('/');
+  const [clusterName = '', nodeId = '', processId = ''] = service.slice(NEWCOMER_PREFIX.length).split('/');
   return { clusterName, nodeId: Number(nodeId), processId };
 }
 
 /** Implements grpc.health.v1 for the whole server (the empty service name). Individual services are not reported. */
 export function grpcHealth(options: GrpcHealthOptions) {
   const { health, clock, processId, directoryId, onCopy = () => {}, onNewcomer = () => {} } = options;
-  const isOfCopy = (service: string): boolean => {
-    if (directoryId === undefined || !service.startsWith(`${DIRECTORY}${directoryId}/`)) return false;
+  const isFromDirectoryCopy = (service: string): boolean => {
+    if (directoryId === undefined || !service.startsWith(`${DIRECTORY_PREFIX}${directoryId}/`)) return false;
     return service !== directoryProbeName(directoryId, processId ?? '');
   };
   const watchers = new Set<Watcher>();
   const service: HealthServer = {
     check: (call, callback) => {
       if (call.request.service === processId) return callback(null, { status: ServingStatus.SERVING });
-      if (isOfCopy(call.request.service)) {
+      if (isFromDirectoryCopy(call.request.service)) {
         onCopy(call.getPeer());
         return callback(null, { status: ServingStatus.SERVING });
       }
-      if (call.request.service.startsWith(NEWCOMER)) {
+      if (call.request.service.startsWith(NEWCOMER_PREFIX)) {
         onNewcomer(newcomerOf(call.request.service), call.getPeer());
         return callback(null, { status: ServingStatus.SERVING });
       }

@@ -36,7 +36,7 @@ export interface ConnectedClients {
   readonly clients: readonly ConnectedClient[];
 }
 
-/** A command for a broker: drain all clients, accept clients again, or disconnect some clients. */
+/** A command for a broker: drain all clients, accept clients again (`serve`), or disconnect `count` clients. */
 export type BrokerOrder =
   | { readonly kind: 'drain' }
   | { readonly kind: 'serve' }
@@ -44,6 +44,7 @@ export type BrokerOrder =
 
 /** The request handlers of a node. If `change` rejects, the error is returned to the caller. */
 export interface NodeAnswers {
+  /** Returns the state of the node and its broker. */
   readonly broker: (query?: BrokerQuery) => Promise<BrokerSummary>;
   readonly clients: (matching: string) => ConnectedClients | Promise<ConnectedClients>;
   readonly change: (order: BrokerOrder) => Promise<void>;
@@ -61,7 +62,7 @@ const TARGET_NODE_KEY = 'robustmq-to';
  */
 export function nodeService(answers: NodeAnswers, node?: number): NodeServiceServer {
   const { broker, clients, change, ask, coordinateGroup } = answers;
-  const settle = <Answer>(
+  const respondIfAddressed = <Answer>(
     { metadata }: { readonly metadata: Metadata },
     answer: sendUnaryData<Answer>,
     work: () => Promise<Answer>,
@@ -73,23 +74,23 @@ export function nodeService(answers: NodeAnswers, node?: number): NodeServiceSer
   return {
     ask: (call, answer) => {
       if (ask === undefined) return answer({ code: status.UNIMPLEMENTED });
-      settle(call, answer, async () => {
+      respondIfAddressed(call, answer, async () => {
         const { question, input } = call.request;
         return { answer: JSON.stringify(await ask(question, JSON.parse(input))) };
       });
     },
     coordinateGroup: (call, answer) => {
       if (coordinateGroup === undefined) return answer({ code: status.UNIMPLEMENTED });
-      settle(call, answer, async () => ({ result: await coordinateGroup(call.request.request) }));
+      respondIfAddressed(call, answer, async () => ({ result: await coordinateGroup(call.request.request) }));
     },
-    getBroker: (call, answer) => settle(call, answer, () => broker(call.request)),
+    getBroker: (call, answer) => respondIfAddressed(call, answer, () => broker(call.request)),
     listClients: (call, answer) =>
-      settle(call, answer, async () => {
+      respondIfAddressed(call, answer, async () => {
         const found = await clients(call.request.matching);
         return { total: found.total, clients: [...found.clients] };
       }),
     changeBroker: (call, answer) =>
-      settle(call, answer, async () => {
+      respondIfAddressed(call, answer, async () => {
         await change(orderOf(call.request));
         return {};
       }),
@@ -125,6 +126,7 @@ const timeoutOf = ({ probePeers, relayTo }: BrokerQuery): number =>
 
 interface CallTarget {
   readonly address: string;
+  /** The id of the node that is expected at the address, if known. */
   readonly to: number | undefined;
   readonly timeoutMs?: number | undefined;
 }

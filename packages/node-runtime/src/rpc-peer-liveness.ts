@@ -26,6 +26,7 @@ const INTRODUCTION_MS_MAX = 10_000;
 export class PeerLiveness {
   readonly #credentials: ChannelCredentials;
   readonly #clock: Clock;
+  /** The client for the address that was probed last. */
   #open: { readonly address: string; readonly client: HealthClient } | undefined;
   /** The process that last responded, and its address. */
   #lastResponder: { readonly process: string; readonly at: Taken | undefined } | undefined;
@@ -38,6 +39,7 @@ export class PeerLiveness {
     this.#clock = clock;
   }
 
+  /** Probes the process with the id `process` at the gRPC address `grpc`. */
   ask(
     { grpc: address, process }: { readonly grpc: string; readonly process: string },
     timeoutMs = PROBE_TIMEOUT_MS,

@@ -19,7 +19,7 @@ const RESET_MS_MAX = 500;
 
 /** @internal */
 export interface RawMethod {
-  /** Has only this method. */
+  /** A service definition that contains only this method. */
   readonly service: ServiceDefinition;
   /** Must itself notice a dead caller, and then end or reset the call. */
   handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders, reset: () => void): void;
@@ -30,7 +30,10 @@ interface RawMethodDeps {
   readonly secrets: readonly string[] | undefined;
 }
 
-/** A call without one of the `secrets` goes on to grpc-js, which refuses it like any other. */
+/**
+ * Routes the method's calls to its handler, bypassing grpc-js. A call without one of the `secrets` is left to grpc-js,
+ * which refuses it like any other.
+ */
 export function serveRaw(server: Server, method: RawMethod, { clock, secrets }: RawMethodDeps): void {
   const path = Object.values(method.service)[0]?.path;
   const isAuthorized = secrets ? bearerCheck(secrets) : () => true;
@@ -49,7 +52,10 @@ export function serveRaw(server: Server, method: RawMethod, { clock, secrets }: 
   }
 }
 
-/** Returns a function that finds the socket of a call. A session lets nobody destroy its socket during a write. */
+/**
+ * Returns a function that finds the socket of a call, because an HTTP/2 session itself does not let its socket be
+ * destroyed during a write.
+ */
 function trackSockets(listener: Http2Server): (call: ServerHttp2Stream) => Socket | undefined {
   const sockets = new Map<string, Socket>();
   const keyOf = (socket?: Socket) => `${socket?.remoteAddress} ${socket?.remotePort}`;
@@ -62,8 +68,9 @@ function trackSockets(listener: Http2Server): (call: ServerHttp2Stream) => Socke
 }
 
 /**
- * A reset waits behind the socket's send buffer, which can take a minute on a link that has become slow. The caller
- * would not reconnect meanwhile, because it keeps receiving.
+ * Resets the call, and destroys its socket if that takes too long. A reset waits behind the socket's send buffer, which
+ * can take a minute on a link that has become slow. The caller would not reconnect meanwhile, because it keeps
+ * receiving.
  */
 function reset(call: ServerHttp2Stream, socket: Socket | undefined, clock: Clock): void {
   if (call.destroyed) return;
@@ -71,6 +78,7 @@ function reset(call: ServerHttp2Stream, socket: Socket | undefined, clock: Clock
   call.once('close', () => timer.cancel()).close(constants.NGHTTP2_CANCEL);
 }
 
+/** The open calls of each session whose ping() has been replaced. */
 const rawCalls = new WeakMap<Http2Session, Set<ServerHttp2Stream>>();
 
 /**

@@ -38,7 +38,7 @@ export interface RpcServerOptions {
   readonly tls?: ServerCredentials | undefined;
   /** All services that this node may offer. They return UNAVAILABLE until they are mounted. */
   readonly services: readonly ServiceDefinition[];
-  /** @internal A further method, which is served from the start. */
+  /** @internal A method that is served directly on its HTTP/2 stream. It needs no mount(). */
   readonly rawMethod?: RawMethod;
   /** Paths of methods that check the secret themselves. */
   readonly openMethods?: readonly string[];
@@ -98,7 +98,7 @@ const DUPLICATE_NODE_ID =
   'another process was started with the node_id of this node: give it a different node_id, or stop one of them';
 
 /** The rate-limit window for rejection warnings. A node with a wrong secret calls several times per second. */
-const REFUSALS_MS = 60_000;
+const WARNING_WINDOW_MS = 60_000;
 
 /** Resolves when the server is listening. `bind` can also be `host:port`. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
 export async function startRpcServer(
@@ -133,7 +133,7 @@ class MountableServer implements RpcServer {
     this.#clock = clock;
     this.#port = options.bind.port;
     const openPaths = new Set([...healthPaths, ...(options.openMethods ?? [])]);
-    const refusals = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
+    const refusals = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: WARNING_WINDOW_MS });
     const onRefused = (caller: string, reason: string) =>
       refusals.log({ caller, reason }, 'rejected an unauthenticated gRPC call');
     const secrets = secretsOf(options);
@@ -148,14 +148,18 @@ class MountableServer implements RpcServer {
     useExclusivePorts(this.#server);
     this.#router = new ServiceRouter(this.#server, options.services.concat(options.rawMethod?.service ?? []), activity);
     const { processId, directoryId } = options;
-    const copies = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });
+    const copyWarnings = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: WARNING_WINDOW_MS });
     const onCopy = (caller: string) =>
-      copies.log({ caller }, "rejected another process that uses a copy of this node's data directory");
-    const newcomers = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
+      copyWarnings.log({ caller }, "rejected another process that uses a copy of this node's data directory");
+    const conflictWarnings = new RateLimitedLog(clock, log, {
+      level: 'warn',
+      linesMax: 2,
+      windowMs: WARNING_WINDOW_MS,
+    });
     const onNewcomer = (newcomer: Newcomer, caller: string) => {
       if (options.node === undefined || newcomer.processId === processId) return;
-      if (newcomer.clusterName !== options.node.clusterName) newcomers.log({ caller }, WRONG_CLUSTER);
-      else if (newcomer.nodeId === options.node.nodeId) newcomers.log({ caller }, DUPLICATE_NODE_ID);
+      if (newcomer.clusterName !== options.node.clusterName) conflictWarnings.log({ caller }, WRONG_CLUSTER);
+      else if (newcomer.nodeId === options.node.nodeId) conflictWarnings.log({ caller }, DUPLICATE_NODE_ID);
     };
     this.#health = grpcHealth({ health, clock, processId, directoryId, onCopy, onNewcomer });
     this.#server.addService(HealthService, this.#health.service);

@@ -35,7 +35,10 @@ export interface RunContext {
 
 export interface RunningParts {
   readonly log?: RuntimeLogger;
-  /** Keeps plain text out of the log: process warnings are logged, and a fatal error in its stream is JSON too. */
+  /**
+   * Whether the log is JSON. Process warnings are then logged instead of printed, and a fatal error is written as JSON
+   * if standard error goes to the same place as the log.
+   */
   readonly isJsonLog?: boolean | undefined;
   /** The deadline for graceful shutdown, in milliseconds. */
   readonly shutdownDeadlineMs?: number;
@@ -64,6 +67,7 @@ export async function runMain(main: Main, options: RunMainOptions): Promise<void
 
 class Run {
   readonly #program: string;
+  /** The process, or a fake in tests. */
   readonly #host: ProcessHost;
   readonly #clock: Clock;
   readonly #environment: Environment;
@@ -166,17 +170,15 @@ class Run {
     const deadlineMs = this.#parts.shutdownDeadlineMs ?? DEADLINE_MS_BEFORE_CONFIG;
     this.#clock.setTimer(deadlineMs, () => {
       const { reason } = this.#stop;
-      if (
-        this.#parts.shutdownDeadlineMs === undefined &&
-        this.#parts.activity === undefined &&
-        reason?.kind === 'signal'
-      ) {
+      // A server supplies these once it has loaded its configuration.
+      const isCommand = this.#parts.shutdownDeadlineMs === undefined && this.#parts.activity === undefined;
+      if (isCommand && reason?.kind === 'signal') {
         const text = `interrupted; the command did not end within ${deadlineMs} ms, so its work may be incomplete`;
         return this.#exit(exitCodeOfSignal[reason.signal], [text]);
       }
-      const hangs = this.#parts.activity?.() ?? 'finishing work in progress';
+      const unfinishedActivity = this.#parts.activity?.() ?? 'finishing work in progress';
       this.#exit(EXIT_CODES.runtime, [
-        `shutdown did not finish within ${deadlineMs} ms (still ${hangs}): exiting. The next startup will recover; raise shutdown.deadline if more time is needed`,
+        `shutdown did not finish within ${deadlineMs} ms (still ${unfinishedActivity}): exiting. The next startup will recover; raise shutdown.deadline if more time is needed`,
       ]);
     });
   }
@@ -189,6 +191,7 @@ class Run {
     }
   }
 
+  /** Prints the lines to standard error, and exits. For `when`, see ProcessHost.exit(). */
   #exit(code: number, lines: readonly string[], when: 'now' | 'read' = 'now'): void {
     this.#parts.log?.flush();
     const [first, ...more] = lines;

@@ -78,7 +78,7 @@ export class ShutdownRequest {
   requested(): Promise<StopReason> {
     if (this.#reason) return Promise.resolve(this.#reason);
     return new Promise((resolve) => {
-      // request() sets it
+      // request() aborts the signal with the StopReason.
       this.signal.addEventListener('abort', () => resolve(this.signal.reason as StopReason), { once: true });
     });
   }

@@ -48,7 +48,7 @@ export interface StepOptions {
  */
 export type StepWork<Result> = (signal: AbortSignal, note: (waitingFor: string) => void) => Result | Promise<Result>;
 
-interface Opened {
+interface OpenStep {
   readonly name: string;
   readonly close: () => PromiseLike<void>;
 }
@@ -57,17 +57,21 @@ export class StartupShutdownSequence implements AsyncDisposable {
   readonly #options: StartupShutdownSequenceOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
-  readonly #opened: Opened[] = [];
+  /** The completed steps that have something to close, in the order of their start. */
+  readonly #opened: OpenStep[] = [];
   /** The names of unfinished steps, including abandoned ones, by their promise. */
   readonly #unfinished = new Map<Promise<void>, string>();
   readonly #startedAtMs: number;
-  readonly #closes = new SerialQueue();
+  readonly #closeQueue = new SerialQueue();
   #activity: string | undefined;
   #waitingFor: string | undefined;
   /** The last progress report of the running step. */
   #progress: { readonly text: string | undefined; readonly atMs: number } | undefined;
+  /** The running step, its start time, and how long after that time its progress is next logged. */
   #current: { readonly title: StepTitle; readonly atMs: number; logAfterMs: number } | undefined;
+  /** Repeats the log line about a slow step. */
   #reminder: Timer | undefined;
+  /** Logs the wait that reportWait() has recorded, if it lasts. */
   #waitTimer: Timer | undefined;
 
   constructor(options: StartupShutdownSequenceOptions) {
@@ -86,10 +90,10 @@ export class StartupShutdownSequence implements AsyncDisposable {
   get waitingFor(): string | undefined {
     const current = this.#current;
     const isSlow = current !== undefined && this.#clock.now() - current.atMs >= SHORT_WAIT_MS;
-    return this.#reported ?? (isSlow ? current.title.waitsFor : undefined);
+    return this.#reportedText ?? (isSlow ? current.title.waitsFor : undefined);
   }
 
-  get #reported(): string | undefined {
+  get #reportedText(): string | undefined {
     const reports = [this.#progress?.text, this.#waitingFor].filter((text) => text !== undefined);
     return reports.length === 0 ? undefined : reports.join('; ');
   }
@@ -155,9 +159,9 @@ export class StartupShutdownSequence implements AsyncDisposable {
     this.#remindLater();
     try {
       const result = await this.#withDeadline(title, options, work);
-      this.#track(title.name, result);
+      this.#trackForClose(title.name, result);
       const tookMs = Math.round(this.#clock.now() - startMs);
-      this.#done({ step: title.number, stepName: title.name, tookMs }, `${label} done in ${tookMs} ms`);
+      this.#logStep({ step: title.number, stepName: title.name, tookMs }, `${label} done in ${tookMs} ms`);
       return result;
     } finally {
       this.#reminder?.cancel();
@@ -169,13 +173,13 @@ export class StartupShutdownSequence implements AsyncDisposable {
     }
   }
 
-  #done(fields: object, text: string): void {
+  #logStep(fields: object, text: string): void {
     this.#log[this.#options.level ?? 'info'](fields, text);
   }
 
   /** Logs that a step is skipped, and why. */
   skip(title: StepTitle, why: string): void {
-    this.#done({ step: title.number, stepName: title.name }, `${labelOf(title)} skipped: ${why}`);
+    this.#logStep({ step: title.number, stepName: title.name }, `${labelOf(title)} skipped: ${why}`);
   }
 
   /**
@@ -191,9 +195,9 @@ export class StartupShutdownSequence implements AsyncDisposable {
     await this.#closeDownTo(0);
   }
 
-  /** Closes steps sequentially in reverse order, because later steps depend on earlier ones. */
+  /** Closes steps until `length` are left: one at a time and in reverse, because later steps depend on earlier ones. */
   #closeDownTo(length: number): Promise<void> {
-    return this.#closes.run(() => this.#close(length));
+    return this.#closeQueue.run(() => this.#close(length));
   }
 
   async #close(length: number): Promise<void> {
@@ -205,7 +209,7 @@ export class StartupShutdownSequence implements AsyncDisposable {
       this.#activity = `closing ${opened.name}`;
       try {
         await opened.close();
-        this.#done({ tookMs: Math.round(this.#clock.now() - startMs) }, `closed ${opened.name}`);
+        this.#logStep({ tookMs: Math.round(this.#clock.now() - startMs) }, `closed ${opened.name}`);
       } catch (error) {
         failures.push({ name: opened.name, error });
         this.#log.error({ err: error }, `closing ${opened.name} failed`);
@@ -249,24 +253,25 @@ export class StartupShutdownSequence implements AsyncDisposable {
           timer = this.#clock.setTimer(leftMs, onDeadline);
           return;
         }
-        const noted = this.#reported === undefined ? '' : ` (${this.#reported})`;
+        const noted = this.#reportedText === undefined ? '' : ` (${this.#reportedText})`;
         const why = progress?.text === undefined ? ` within ${deadlineMs} ms` : `: no progress for ${deadlineMs} ms`;
         abandon(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
       };
-      const stopped = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: shutdown was requested`));
-      const cut = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: ${errorMessage(options.signal?.reason)}`));
+      const onShutdown = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: shutdown was requested`));
+      const onStepAborted = () =>
+        abandon(new RuntimeError('INTERRUPTED', `${notDone}: ${errorMessage(options.signal?.reason)}`));
       let timer = this.#clock.setTimer(deadlineMs, onDeadline);
       const { signal } = this.#options;
       const end = () => {
         isSettled = true;
         timer.cancel();
-        signal?.removeEventListener('abort', stopped);
-        options.signal?.removeEventListener('abort', cut);
+        signal?.removeEventListener('abort', onShutdown);
+        options.signal?.removeEventListener('abort', onStepAborted);
       };
-      signal?.addEventListener('abort', stopped, { once: true });
-      options.signal?.addEventListener('abort', cut, { once: true });
-      if (signal?.aborted) return stopped();
-      if (options.signal?.aborted) return cut();
+      signal?.addEventListener('abort', onShutdown, { once: true });
+      options.signal?.addEventListener('abort', onStepAborted, { once: true });
+      if (signal?.aborted) return onShutdown();
+      if (options.signal?.aborted) return onStepAborted();
       const working = runWork(() => work(abort.signal, this.note)).then(
         async (result) => {
           if (isSettled) {
@@ -287,7 +292,7 @@ export class StartupShutdownSequence implements AsyncDisposable {
     });
   }
 
-  #track(name: string, result: unknown): void {
+  #trackForClose(name: string, result: unknown): void {
     const close = closeOf(result);
     if (close) this.#opened.push({ name, close });
   }

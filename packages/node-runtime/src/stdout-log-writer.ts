@@ -5,7 +5,7 @@ import { write, writeSync } from 'node:fs';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
-const DESCRIPTOR = 1;
+const STDOUT_DESCRIPTOR = 1;
 /** The buffer limit in characters, enough for about 30,000 lines. Further lines are dropped, counted and reported. */
 const BUFFERED_MAX = 8 * 1024 * 1024;
 /** The retry delay when the reader is behind. */
@@ -36,7 +36,7 @@ interface StdoutLogWriterDeps {
 
 interface Chunk {
   readonly bytes: Buffer;
-  /** The lines that it contains, or reports as dropped. */
+  /** The number of log lines in `bytes`, plus the number that its notice reports as dropped. */
   readonly lines: number;
   /** The length of the notice about dropped lines with which `bytes` starts. 0 if there is none. */
   readonly noticeBytes: number;
@@ -49,20 +49,22 @@ export class StdoutLogWriter implements LogDestination {
   #state: 'idle' | 'writing' | 'closed' = 'idle';
   #buffer: string[] = [];
   #bufferedCharacters = 0;
-  #dropped = 0;
-  #progressMs = 0;
+  #droppedLines = 0;
+  #lastProgressAtMs = 0;
+  /** The last disk error, until a chunk has been written completely. */
   #diskError: string | undefined;
+  /** Whether the output written so far ends in an incomplete line. */
   #endsWithinLine = false;
 
   constructor(deps: StdoutLogWriterDeps = {}) {
     this.#clock = deps.clock ?? systemClock;
-    this.#write = deps.write ?? ((bytes, done) => write(DESCRIPTOR, bytes, done));
+    this.#write = deps.write ?? ((bytes, done) => write(STDOUT_DESCRIPTOR, bytes, done));
   }
 
   get problem(): string | undefined {
     if (this.#state !== 'writing') return undefined;
     if (this.#diskError !== undefined) return this.#diskError;
-    const waitedMs = this.#clock.now() - this.#progressMs;
+    const waitedMs = this.#clock.now() - this.#lastProgressAtMs;
     return waitedMs < STALL_MS
       ? undefined
       : `standard output has accepted nothing for ${Math.round(waitedMs / 1000)} s`;
@@ -71,7 +73,7 @@ export class StdoutLogWriter implements LogDestination {
   write(text: string): void {
     if (this.#state === 'closed') return;
     if (this.#bufferedCharacters > BUFFERED_MAX) {
-      this.#dropped++;
+      this.#droppedLines++;
       return;
     }
     this.#buffer.push(text);
@@ -82,36 +84,36 @@ export class StdoutLogWriter implements LogDestination {
   /** Writes the buffer synchronously. A closed or stalled reader does not prevent the process from exiting. */
   flush(): void {
     const untilMs = this.#clock.now() + FLUSH_MS_MAX;
-    for (let rest = this.#take().bytes; rest.length > 0 && this.#state !== 'closed'; ) {
+    for (let rest = this.#takeBuffered().bytes; rest.length > 0 && this.#state !== 'closed'; ) {
       try {
-        rest = rest.subarray(writeSync(DESCRIPTOR, rest));
+        rest = rest.subarray(writeSync(STDOUT_DESCRIPTOR, rest));
       } catch (error) {
         if (!BUSY_CODES.includes(codeOf(error)) || this.#clock.now() > untilMs) this.#state = 'closed';
-        else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
+        else sleepSync(RETRY_MS);
       }
     }
   }
 
-  #take(): Chunk {
-    const notice = this.#dropped === 0 ? '' : this.#describeDropped();
+  #takeBuffered(): Chunk {
+    const notice = this.#droppedLines === 0 ? '' : this.#describeDropped();
     const bytes = Buffer.from(notice + this.#buffer.join(''));
-    const lines = this.#dropped + this.#buffer.length;
+    const lines = this.#droppedLines + this.#buffer.length;
     this.#buffer = [];
     this.#bufferedCharacters = 0;
-    this.#dropped = 0;
+    this.#droppedLines = 0;
     return { bytes, lines, noticeBytes: Buffer.byteLength(notice) };
   }
 
   #describeDropped(): string {
-    const msg = `${this.#dropped} log lines were dropped: ${this.#diskError ?? 'the reader is too slow'}`;
+    const msg = `${this.#droppedLines} log lines were dropped: ${this.#diskError ?? 'the reader is too slow'}`;
     const time = new Date(this.#clock.wallTime()).toISOString();
     const start = this.#diskError !== undefined && this.#endsWithinLine ? '\n' : '';
     return `${start}${JSON.stringify({ level: 'warn', time, msg })}\n`;
   }
 
   #writeNext(): void {
-    const chunk = this.#take();
-    this.#progressMs = this.#clock.now();
+    const chunk = this.#takeBuffered();
+    this.#lastProgressAtMs = this.#clock.now();
     if (chunk.bytes.length > 0) this.#writeFrom(chunk, 0);
     else this.#state = 'idle';
   }
@@ -128,7 +130,7 @@ export class StdoutLogWriter implements LogDestination {
   }
 
   #onWritten(chunk: Chunk, end: number): void {
-    this.#progressMs = this.#clock.now();
+    this.#lastProgressAtMs = this.#clock.now();
     if (end > 0) this.#endsWithinLine = chunk.bytes[end - 1] !== NEWLINE;
     if (end < chunk.bytes.length) this.#writeFrom(chunk, end);
     else {
@@ -139,11 +141,21 @@ export class StdoutLogWriter implements LogDestination {
 
   #onDiskError(error: Error, { bytes, lines, noticeBytes }: Chunk, start: number): void {
     this.#diskError = errorMessage(error);
-    this.#dropped += start < noticeBytes ? lines : bytes.toString('latin1', start).split('\n').length - 1;
+    // The rest of the chunk is dropped. If its notice was not written either, the lines reported there count again.
+    const isNoticeLost = start < noticeBytes;
+    this.#droppedLines += isNoticeLost ? lines : countNewlines(bytes, start);
     this.#clock.setTimer(DISK_RETRY_MS, () => {
       if (this.#state !== 'closed') this.#writeNext();
     });
   }
 }
+
+/** Blocks the thread, by waiting for a value that never changes. */
+function sleepSync(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+/** Decodes as latin1, in which each byte is one character, so that `start` may lie inside a UTF-8 sequence. */
+const countNewlines = (bytes: Buffer, start: number): number => bytes.toString('latin1', start).split('\n').length - 1;
 
 const codeOf = (error: unknown): unknown => (error instanceof Error && 'code' in error ? error.code : undefined);

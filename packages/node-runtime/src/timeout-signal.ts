@@ -7,7 +7,10 @@ export interface LimitedSignal {
   end(): void;
 }
 
-/** Returns a signal that aborts after a timeout on the given clock, or when the parent signal aborts. */
+/**
+ * Returns a signal for a call to the metadata service. It aborts with META_SILENT after a timeout on the given clock,
+ * or when the parent signal aborts.
+ */
 export function limitedSignal(options: {
   readonly afterMs: number;
   readonly clock: Clock;

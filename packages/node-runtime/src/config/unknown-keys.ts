@@ -20,7 +20,7 @@ const SEARCHES_MAX = 10;
 const KEY_CHARACTERS_MAX = 120;
 
 /** Among equal matches, most users mean the setting for MQTT clients. The last prefix matches every key. */
-const PREFERRED = ['mqtt.limits.', 'mqtt.auth.', 'mqtt.listeners.', ''];
+const PREFERRED_PREFIXES = ['mqtt.limits.', 'mqtt.auth.', 'mqtt.listeners.', ''];
 
 /** Maps the terms of other servers to ours. A term that maps to an empty string is ignored. */
 const SYNONYMS = new Map(
@@ -45,6 +45,7 @@ const SYNONYMS = new Map(
 
 /** Returns one message for each mistake. An unknown table is one mistake, however many entries it has. */
 export function explainUnknownKeys(unknown: readonly Assignment[]): string[] {
+  // Keyed by the unknown table, or else by the assignment's origin and key.
   const mistakes = new Map<string, { readonly first: Assignment; readonly table: readonly string[]; count: number }>();
   for (const one of unknown) {
     const table = unknownTableOf(one.path);
@@ -78,6 +79,7 @@ export function explainUnknownKey({ path, value, origin }: Assignment): string {
   const table = SMALL_TABLES.find((one) => path.slice(0, 2).some((part) => part === one || `${part}s` === one));
   if (table === 'queues' && publicName(path.at(-1) ?? '') === 'retention')
     return `${unknown}; set journal.retention, which applies to all queues and sessions`;
+  // The table's name was written in the singular, as in [queue.NAME].
   if (table === `${path[0]}s` && path.length > 2) return `${unknown}; did you mean [${table}.${path[1]}]?`;
   if (table !== undefined) {
     const settings = allSettings().flatMap((one) => (one.path[0] === table ? { ...one, path: one.path.slice(2) } : []));
@@ -101,17 +103,21 @@ export function settingForFlag(flag: string, value: string | undefined): string 
   return first && lineFor(first, { path, value: value ?? true }, 'flag');
 }
 
+/** The dotted key of a setting, as users write it. */
 const keyOf = ({ path }: Setting): string => publicName(path.join('.'));
 
-/** Returns the settings that an unknown key may mean. Those of named listeners and overrides need `listeners` in it. */
+/**
+ * Returns the settings that an unknown key may mean. Settings of a named listener, and a listener's own `auth`, are
+ * candidates only if the key is inside a listener's table.
+ */
 function candidatesFor(path: readonly string[]): Setting[] {
   const isInListener = path[1] === 'listeners' && path.length > 3;
   return allSettings()
     .filter((setting) => existsInForm(setting, 'current'))
     .flatMap((setting) => {
       const { path: own, reserved } = setting;
-      const isSpecific = reserved !== undefined || (own[1] === 'listeners' && own[3] === 'auth');
-      if (isSpecific && (!isInListener || reserved?.includes(path[2] ?? ''))) return [];
+      const needsListenerInKey = reserved !== undefined || (own[1] === 'listeners' && own[3] === 'auth');
+      if (needsListenerInKey && (!isInListener || reserved?.includes(path[2] ?? ''))) return [];
       return { ...setting, path: namedAs(own, path) };
     });
 }
@@ -126,23 +132,27 @@ function nearestSettings(path: readonly string[], settings: readonly Setting[]):
   for (const words of [written, written.flatMap((word) => (SYNONYMS.get(word) ?? word) || [])]) {
     const found = settings.flatMap((setting) => {
       const all = wordsOf(keyOf(setting));
-      const ofName = wordsOf(publicName(setting.path.at(-1) ?? ''));
-      const omitted = ofName.filter((word) => !words.includes(word)).length;
-      const isMatch = words.every((word) => all.includes(word)) && omitted * 2 < ofName.length;
+      const nameWords = wordsOf(publicName(setting.path.at(-1) ?? ''));
+      const omitted = nameWords.filter((word) => !words.includes(word)).length;
+      // The setting has every word of the key, and the key has more than half the words of the setting's own name.
+      const isMatch = words.every((word) => all.includes(word)) && omitted * 2 < nameWords.length;
       return isMatch ? { setting, omitted } : [];
     });
     const least = Math.min(...found.map(({ omitted }) => omitted));
     const best = found.flatMap(({ setting, omitted }) => (omitted === least ? setting : []));
-    const rank = (setting: Setting): number => PREFERRED.findIndex((table) => keyOf(setting).startsWith(table));
+    const rank = (setting: Setting): number =>
+      PREFERRED_PREFIXES.findIndex((table) => keyOf(setting).startsWith(table));
     if (best.length > 0) return best.sort((a, b) => rank(a) - rank(b)).slice(0, SUGGESTIONS_MAX);
   }
   const nearest = nearestKey(key, settings.map(keyOf));
   return settings.filter((setting) => keyOf(setting) === nearest).slice(0, 1);
 }
 
-type Guess = Pick<Assignment, 'path' | 'value'>;
+/** The unknown key and its value, as the user wrote them. */
+type WrittenSetting = Pick<Assignment, 'path' | 'value'>;
 
-function lineFor(setting: Setting, guess: Guess, source: 'file' | 'variable' | 'flag'): string {
+/** Returns the file line, environment variable or flag that gives `setting` the value that the user intended. */
+function lineFor(setting: Setting, guess: WrittenSetting, source: 'file' | 'variable' | 'flag'): string {
   const value = valueFor(setting, guess);
   const text = String(value ?? 'VALUE');
   const inShell = /^[\w.:/-]+$/.test(text) ? text : `'${text}'`;
@@ -158,7 +168,7 @@ function lineFor(setting: Setting, guess: Guess, source: 'file' | 'variable' | '
 }
 
 /** Returns a value that means the same for the setting. Free text is never repeated, because it may be a secret. */
-function valueFor(setting: Setting, { path, value: written }: Guess): unknown {
+function valueFor(setting: Setting, { path, value: written }: WrittenSetting): unknown {
   const name = setting.path.at(-1) ?? '';
   const text = String(written);
   if (name === 'bind') return addressFor(setting, text);
@@ -168,7 +178,7 @@ function valueFor(setting: Setting, { path, value: written }: Guess): unknown {
   if (setting.choices?.includes(text)) return text;
   if (isPathSetting(setting.path))
     return typeof written === 'string' && /^[^\s']*[./][^\s']*$/.test(text) ? text : undefined;
-  // A number of another name may count something else, such as retries instead of deliveries.
+  // Reuse the value only if the key needed no synonym: `retries`, for example, does not count the same as `deliveries`.
   const isSameName = wordsOf(path.at(-1) ?? '').every((word) => !SYNONYMS.has(word));
   const value = parseSettingText(text, setting, setting.path);
   return isSameName && typeof value === setting.kind ? value : undefined;
@@ -176,8 +186,9 @@ function valueFor(setting: Setting, { path, value: written }: Guess): unknown {
 
 /** Completes a port or an IP address with the rest of the default. */
 function addressFor(setting: Setting, text: string): string | undefined {
-  const standard = parseAddress(String(setting.default));
-  if (/^\d{1,5}$/.test(text)) return formatAddress({ host: standard?.host ?? '::', port: Number(text) });
-  if (standard && /^(localhost|::1?|\d+(\.\d+){3})$/.test(text)) return formatAddress({ ...standard, host: text });
+  const defaultAddress = parseAddress(String(setting.default));
+  if (/^\d{1,5}$/.test(text)) return formatAddress({ host: defaultAddress?.host ?? '::', port: Number(text) });
+  if (defaultAddress && /^(localhost|::1?|\d+(\.\d+){3})$/.test(text))
+    return formatAddress({ ...defaultAddress, host: text });
   return /^[\d.:[\]]+$/.test(text) && parseAddress(text) ? text : undefined;
 }

@@ -3,13 +3,13 @@ import type { z } from 'zod';
 import { type Setting, settingAt } from './schema-key-tree.js';
 import { publicValue, quantityAdvice, unitOf } from './units.js';
 
-const LISTED_MAX = 100;
+const LISTED_PROBLEMS_MAX = 100;
 
 type Issue = z.core.$ZodIssue;
 
 export function listProblems(problems: readonly string[]): string {
-  const more = problems.length > LISTED_MAX ? [`and ${problems.length - LISTED_MAX} more`] : [];
-  const lines = [...problems.slice(0, LISTED_MAX), ...more].map((problem) => `  ${problem}`).join('\n');
+  const more = problems.length > LISTED_PROBLEMS_MAX ? [`and ${problems.length - LISTED_PROBLEMS_MAX} more`] : [];
+  const lines = [...problems.slice(0, LISTED_PROBLEMS_MAX), ...more].map((problem) => `  ${problem}`).join('\n');
   return maskUrlsIn(problems.length === 1 ? lines.trimStart() : `${problems.length} settings are invalid:\n${lines}`);
 }
 
@@ -22,6 +22,7 @@ function describeIssue(issue: Issue, path: readonly string[]): string {
   const setting = settingAt(path);
   const word = setting?.word;
   const advice = setting && valueAdvice(issue.input, setting);
+  // The end of most messages: the keyword that is also allowed, the rejected value, and advice.
   const given =
     (word === undefined ? '' : `, or "${word}"`) + quoteInput(issue.input, path) + (advice ? `: ${advice}` : '');
   switch (issue.code) {
@@ -31,7 +32,7 @@ function describeIssue(issue: Issue, path: readonly string[]): string {
         return `must be text${given}: put it in quotes`;
       return issue.expected === 'int'
         ? `must be a whole number${given}`
-        : `must be ${KINDS[issue.expected] ?? issue.expected}${given}`;
+        : `must be ${TYPE_NAMES[issue.expected] ?? issue.expected}${given}`;
     case 'too_small':
       return issue.origin === 'string' || issue.origin === 'array'
         ? issue.message
@@ -58,14 +59,16 @@ function valueAdvice(input: unknown, setting: Setting): string | undefined {
   return noLimitAdvice(input, setting, (amount) => amount) ?? (unit && quantityAdvice(name, input, unit));
 }
 
+/** Suggests the list syntax for comma-separated text, unless the text must not be repeated in a message. */
 function listAdvice(text: string, { path }: Setting): string | undefined {
   if (!text.includes(',') || text.startsWith('[') || quoteInput(text, path) !== `, not "${text}"`) return undefined;
   const items = text.split(',').map((item) => JSON.stringify(item.trim()));
   return `write [${items.join(', ')}], or ["${text}"] for a single item`;
 }
 
-const NO_LIMIT = /^(-1[a-z]*|never|unlimited|no[ _-]?limit|none|off|false|disabled?|inf(init[ey])?|forever|max)$/i;
-const LIMIT = /max|limit|retention|per_second|keep|timeout|deadline|_(ms|seconds|bytes)$/;
+const NO_LIMIT_VALUE =
+  /^(-1[a-z]*|never|unlimited|no[ _-]?limit|none|off|false|disabled?|inf(init[ey])?|forever|max)$/i;
+const LIMIT_SETTING_NAME = /max|limit|retention|per_second|keep|timeout|deadline|_(ms|seconds|bytes)$/;
 
 /**
  * Returns advice for a value such as `-1` or `unlimited`. It suggests 0 only by quoting the setting's description,
@@ -76,16 +79,18 @@ export function noLimitAdvice(
   { path, word, description, maximum }: Setting,
   written = (amount: number): unknown => publicValue(path.join('.'), amount),
 ): string | undefined {
-  if (!NO_LIMIT.test(String(input)) || !LIMIT.test(path.at(-1) ?? '')) return undefined;
+  if (!NO_LIMIT_VALUE.test(String(input)) || !LIMIT_SETTING_NAME.test(path.at(-1) ?? '')) return undefined;
   if (word === 'off') return 'to turn it off, write "off"';
-  const zero = /(?<=[.;] )0 [^.;]+/.exec(description)?.[0];
-  if (zero !== undefined) return JSON.stringify(written(0)) + zero.slice(1);
+  // Finds the clause of the description that begins with "0 ".
+  const meaningOfZero = /(?<=[.;] )0 [^.;]+/.exec(description)?.[0];
+  if (meaningOfZero !== undefined) return JSON.stringify(written(0)) + meaningOfZero.slice(1);
   return maximum === undefined
     ? 'no value means "no limit"; omit the setting for its default, or write a high one'
     : `no value means "no limit"; the highest is ${JSON.stringify(written(maximum))}`;
 }
 
-const KINDS: Readonly<Record<string, string>> = {
+/** How messages name each type that zod expects. */
+const TYPE_NAMES: Readonly<Record<string, string>> = {
   string: 'text',
   number: 'a number',
   boolean: 'true or false',

@@ -25,7 +25,7 @@ export async function loadClusterTls(config: TlsSettings): Promise<ClusterTls | 
   return new ClusterTls(await deriveCertificates(config.cluster_name, secrets), { checksHostName: false });
 }
 
-/** @internal */
+/** TLS credentials for traffic between nodes that can be renewed without a restart. @internal */
 export class ClusterTls implements RpcTls {
   readonly client: ChannelCredentials;
   readonly checksHostName: boolean;
