@@ -37,9 +37,9 @@ const RETRY_MS = 250;
 /** The retry interval for the peer check, which opens a connection to every peer. */
 const PEER_RETRY_MS = 500;
 /** Releasing the claim must not delay a shutdown; the lease expires by itself. */
-const RELEASE_MS_MAX = 500;
+const RELEASE_TIMEOUT_MS = 500;
 /** Errors that allow a retry: the lease expired immediately, or another node acquired the claim first. */
-const TRANSIENT: readonly string[] = ['LEASE_NOT_FOUND', 'FENCED'] satisfies MetaErrorCode[];
+const TRANSIENT_CODES: readonly string[] = ['LEASE_NOT_FOUND', 'FENCED'] satisfies MetaErrorCode[];
 
 /** The startup deadline does not apply to a standby, because its other roles keep running while it waits. */
 export const STANDBY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
@@ -59,7 +59,9 @@ export class BrokerClaim implements AsyncDisposable {
   readonly #holder: Holder;
   readonly #deps: BrokerClaimDeps;
   readonly #lost = new AbortController();
+  /** How this node holds the claim: exclusively, or shared with the other brokers. */
   #grant: Grant;
+  /** Stops the background task that restores the claim key after its lease has expired. */
   #stopMaintenance: () => Promise<void>;
   #isClosed = false;
 
@@ -104,7 +106,10 @@ export class BrokerClaim implements AsyncDisposable {
     return this.#lost.signal;
   }
 
-  /** The earliest moment at which another broker could take over. */
+  /**
+   * The earliest moment at which another broker could take over. In the past unless the claim is exclusive and its key
+   * is under the current lease.
+   */
   get exclusiveUntil(): Moment {
     const grant = this.#grant;
     return grant.kind === 'exclusive' && grant.keyLease === grant.renewer.id ? grant.renewer.heldUntil : LONG_AGO;
@@ -140,8 +145,8 @@ export class BrokerClaim implements AsyncDisposable {
   }
 
   /**
-   * Stops the broker. Called when the broker was fenced or removed from the broker list, or when storage or metadata
-   * was rolled back. `why` replaces the description of those cases.
+   * Stops the broker, because it was fenced or removed from the broker list, or because storage or metadata was rolled
+   * back. `why` replaces the default message.
    */
   lose(cause: unknown, why = describeRollback(cause)): void {
     if (this.lost.aborted || this.#isClosed) return;
@@ -168,7 +173,7 @@ export class BrokerClaim implements AsyncDisposable {
   async #release(): Promise<void> {
     const { meta, clock, log } = this.#deps;
     const grant = this.#grant;
-    const { signal, end } = limitedSignal({ afterMs: RELEASE_MS_MAX, clock });
+    const { signal, end } = limitedSignal({ afterMs: RELEASE_TIMEOUT_MS, clock });
     try {
       if (grant.kind === 'shared') {
         const { kvs: others } = await meta.range({ prefix: BROKER_KEYS.brokers }, { signal, limit: 1 });
@@ -248,7 +253,8 @@ async function standBy<Result extends Grant | undefined>(
   let logged: string | undefined;
   while (!signal.aborted) {
     const result = await attempt().catch((error: unknown): StandbyReason => {
-      if (!(error instanceof MetaError) || (error.next === 'never' && !TRANSIENT.includes(error.code))) throw error;
+      if (!(error instanceof MetaError) || (error.next === 'never' && !TRANSIENT_CODES.includes(error.code)))
+        throw error;
       return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needs: 'help' };
     });
     if (!isReason(result)) return result;

@@ -23,8 +23,10 @@ export class ActiveBrokerMonitor {
   readonly #clock: Clock;
   #node: number | undefined;
   #holder: HolderAddress | undefined;
+  /** The result of the last probe. Also `gone` while there is no holder to probe. */
   #state: PeerState = 'gone';
   #lastResponseMs = 0;
+  /** When the holder was last seen with the claim. */
   #lastHeldMs = 0;
   #timer: Timer | undefined;
 

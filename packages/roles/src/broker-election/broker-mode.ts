@@ -29,8 +29,14 @@ export async function isMultiNode(config: Config, meta: MetaClient): Promise<boo
 }
 
 function hasPeersInConfig({ roles, meta, journal, join }: Config): boolean {
-  const hasAll = roles.includes('meta') && roles.includes('journal');
-  return !hasAll || join !== undefined || meta.peers.size > 1 || meta.join || journal.replication_factor > 1;
+  const storesMetadataAndMessages = roles.includes('meta') && roles.includes('journal');
+  return (
+    !storesMetadataAndMessages ||
+    join !== undefined ||
+    meta.peers.size > 1 ||
+    meta.join ||
+    journal.replication_factor > 1
+  );
 }
 
 /**

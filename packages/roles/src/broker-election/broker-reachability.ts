@@ -32,12 +32,13 @@ import { nodeStateOf } from '../node-state/legacy-state.js';
 import type { StandbyReason } from './election-attempt.js';
 import { listenerBinds } from './listener-binds.js';
 
-const JOIN_PREFIX = 'mqtt/broker-arriving/';
+const ARRIVAL_PREFIX = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;
 const POLL_MS = 1_000;
 /** Removing the key must not delay a start or a shutdown; its lease expires by itself. */
 const REMOVE_MS_MAX = 500;
 
+/** How messages name the port of each kind of link, and its settings. */
 const LINK_TEXTS = {
   grpc: { port: 'gRPC', advice: 'grpc.bind, by default port 1228, or at grpc.advertise' },
   direct: { port: 'broker', advice: 'mqtt.cluster.bind, by default port 1229, or at mqtt.cluster.advertise' },
@@ -46,6 +47,7 @@ const LINK_TEXTS = {
 interface ArrivalRecord extends Omit<BrokerAddresses, 'node'> {
   /** `arriving`: the broker is about to join. `waiting`: it cannot join yet, so later brokers need not reach it. */
   readonly state: 'arriving' | 'waiting';
+  /** The host name. */
   readonly machine: string;
   /** The host:port of each MQTT listener. */
   readonly listeners: readonly string[];
@@ -53,8 +55,10 @@ interface ArrivalRecord extends Omit<BrokerAddresses, 'node'> {
   readonly misses: readonly number[];
 }
 
-interface Blocker {
+/** Why this broker cannot join yet. */
+interface JoinObstacle {
   readonly why: string;
+  /** The nodes whose broker this one cannot reach. */
   readonly misses: readonly number[];
 }
 
@@ -72,15 +76,18 @@ interface ClusterJoinDeps extends OwnPorts {
   readonly meta: MetaClient;
 }
 
+/** One broker instance's entry into the group of active brokers. It owns the links to them until it is disposed. */
 export class ClusterJoin implements AsyncDisposable {
   readonly #node: LinkedNode;
   readonly #deps: ClusterJoinDeps;
   readonly #links: BrokerLinks;
   readonly #lease: LeaseRenewer;
   readonly #closing = new AbortController();
-  #following: Promise<unknown> | undefined;
+  /** Started by the first check(). */
+  #backgroundTasks: Promise<unknown> | undefined;
   /** The state last written; undefined while that is unknown. */
   #status: ArrivalStatus | undefined;
+  /** Whether complete() has been called, after which the key must not exist. */
   #isComplete = false;
 
   constructor(node: LinkedNode, deps: ClusterJoinDeps) {
@@ -125,21 +132,23 @@ export class ClusterJoin implements AsyncDisposable {
 
   /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */
   async check(signal: AbortSignal): Promise<StandbyReason | undefined> {
-    if (this.#following === undefined) {
+    if (this.#backgroundTasks === undefined) {
       // Remove this node's previous instance from the broker list. That instance has stopped, because this process
       // holds its data directory. The removal matters because a stream change waits for every listed broker
       // (stream-plan.ts in mqtt-broker).
       await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
-      this.#following = Promise.all([this.#keepKey(), this.#warnOfStandbys()]);
+      this.#backgroundTasks = Promise.all([this.#restoreKeyWhenExpired(), this.#warnOfStandbys()]);
     }
-    let blocker =
-      this.#status?.state === 'waiting' ? await this.#findBlocker(Number.POSITIVE_INFINITY, signal) : undefined;
-    if (blocker === undefined) {
+    // A waiting broker first checks all peers without changing its key, so that it does not hold up later brokers.
+    let obstacle =
+      this.#status?.state === 'waiting' ? await this.#findObstacle(Number.POSITIVE_INFINITY, signal) : undefined;
+    if (obstacle === undefined) {
       this.#status = undefined; // unknown if the write fails
-      blocker = await this.#findBlocker(await this.#write({ state: 'arriving', misses: [] }, signal), signal);
-      if (blocker !== undefined) await this.#write({ state: 'waiting', misses: blocker.misses }, signal);
+      const revision = await this.#write({ state: 'arriving', misses: [] }, signal);
+      obstacle = await this.#findObstacle(revision, signal);
+      if (obstacle !== undefined) await this.#write({ state: 'waiting', misses: obstacle.misses }, signal);
     }
-    return blocker && { why: blocker.why, unreachable: blocker.misses, needs: 'help' };
+    return obstacle && { why: obstacle.why, unreachable: obstacle.misses, needs: 'help' };
   }
 
   /** Removes the key. To be called when the listeners are open. */
@@ -155,13 +164,13 @@ export class ClusterJoin implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    await this.#following;
+    await this.#backgroundTasks;
     await this.complete();
     await this.#links[Symbol.asyncDispose]();
   }
 
   /** Restores the key if its lease has expired. */
-  async #keepKey(): Promise<void> {
+  async #restoreKeyWhenExpired(): Promise<void> {
     const { clock, log } = this.#node;
     const { signal } = this.#closing;
     for (; !signal.aborted && !this.#isComplete; await pause(clock, POLL_MS, signal, 'aligned'))
@@ -176,7 +185,11 @@ export class ClusterJoin implements AsyncDisposable {
     const { meta, address } = this.#deps;
     const { clock, log, config } = this.#node;
     const warned = new Set<number>();
-    for await (const update of readAndWatch(meta, { prefix: JOIN_PREFIX }, { clock, signal: this.#closing.signal })) {
+    for await (const update of readAndWatch(
+      meta,
+      { prefix: ARRIVAL_PREFIX },
+      { clock, signal: this.#closing.signal },
+    )) {
       if (update.kind === 'failure') continue; // the metadata has its own health check
       const written =
         update.kind === 'read'
@@ -196,7 +209,7 @@ export class ClusterJoin implements AsyncDisposable {
     }
   }
 
-  /** Returns the revision of the key. */
+  /** Writes this broker's key, and returns its revision. */
   async #write(status: ArrivalStatus, signal: AbortSignal): Promise<number> {
     const { meta, address } = this.#deps;
     const { config } = this.#node;
@@ -205,13 +218,13 @@ export class ClusterJoin implements AsyncDisposable {
       address,
       grpc: this.#links.grpc,
       machine: hostname(),
-      listeners: portsOf(config),
+      listeners: listenerAddressesOf(config),
     };
     const value = Buffer.from(JSON.stringify(written));
     for (;;) {
       const lease = await this.#lease.acquire({ signal });
       try {
-        const { revision } = await meta.put(JOIN_PREFIX + config.node_id, value, { lease, signal });
+        const { revision } = await meta.put(ARRIVAL_PREFIX + config.node_id, value, { lease, signal });
         this.#status = status;
         return revision;
       } catch (error) {
@@ -225,12 +238,12 @@ export class ClusterJoin implements AsyncDisposable {
   /**
    * Checks the brokers on the broker list. Also checks joining brokers that wrote their key at or before `revision`.
    */
-  async #findBlocker(revision: number, signal: AbortSignal): Promise<Blocker | undefined> {
+  async #findObstacle(revision: number, signal: AbortSignal): Promise<JoinObstacle | undefined> {
     const { meta } = this.#deps;
     const { config } = this.#node;
     const [listed, arriving] = await Promise.all([
       meta.range({ prefix: BROKER_KEYS.brokers }, { signal }),
-      meta.range({ prefix: JOIN_PREFIX }, { signal }),
+      meta.range({ prefix: ARRIVAL_PREFIX }, { signal }),
     ]);
     const peers = new Map<number, Peer>();
     for (const { key, value } of listed.kvs) {
@@ -241,7 +254,7 @@ export class ClusterJoin implements AsyncDisposable {
       peers.set(node, { node, address: other.address, grpc: other.grpc, state: 'listed' });
     }
     peers.delete(config.node_id); // the previous instance on this node
-    const own = portsOf(config);
+    const own = listenerAddressesOf(config);
     for (const { node, modRevision, ...other } of arriving.kvs.map(decodeArrivalRecord)) {
       if (node === config.node_id || other.state === 'waiting' || modRevision > revision) continue;
       peers.set(node, { node, address: other.address, grpc: other.grpc, state: 'arriving' });
@@ -261,7 +274,7 @@ export class ClusterJoin implements AsyncDisposable {
    * are ignored, because their peers remove them. If a node does not respond at all, it is assumed to be running as
    * long as it is registered. A refused connection does not prove that it has stopped.
    */
-  async #findUnreachable(peers: readonly Peer[]): Promise<Blocker | undefined> {
+  async #findUnreachable(peers: readonly Peer[]): Promise<JoinObstacle | undefined> {
     const { config, tls } = this.#node;
     const errorOf = (other: Peer) => this.#links.probe(other).catch((error: unknown) => error);
     const dialed = await Promise.all(peers.map(async (other) => ({ ...other, error: await errorOf(other) })));
@@ -278,6 +291,7 @@ export class ClusterJoin implements AsyncDisposable {
       if (isAlive) alive.push(one);
     }
     if (alive.length === 0) return undefined;
+    // The message of a NoLinkError begins with the address that was dialed.
     const each = alive.map(({ node, error }) => `node ${node} at ${errorMessage(error)}`);
     const { port, advice } = LINK_TEXTS[this.#links.grpc && alive.every(({ grpc }) => grpc) ? 'grpc' : 'direct'];
     const needs = alive.some(({ error }) => isDnsError(error))
@@ -288,7 +302,7 @@ export class ClusterJoin implements AsyncDisposable {
   }
 }
 
-/** Earlier versions do not report `runs`. */
+/** Earlier versions do not report `runs`, so their broker counts as running if it accepts clients. */
 const runsBroker = (summary: BrokerSummary) => summary.runs || nodeStateOf(summary).acceptsClients;
 
 function decodeArrivalRecord({
@@ -296,7 +310,7 @@ function decodeArrivalRecord({
   value,
   modRevision,
 }: KeyValue): ArrivalRecord & { node: number; modRevision: number } {
-  return { ...JSON.parse(value.toString()), node: Number(key.slice(JOIN_PREFIX.length)), modRevision };
+  return { ...JSON.parse(value.toString()), node: Number(key.slice(ARRIVAL_PREFIX.length)), modRevision };
 }
 
 /**
@@ -322,10 +336,10 @@ async function openPort({ config, tls, log, clock }: LinkedNode): Promise<Broker
   return fallback;
 }
 
-const portsOf = (config: Config): string[] => listenerBinds(config).map(({ bind }) => formatAddress(bind));
+const listenerAddressesOf = (config: Config): string[] => listenerBinds(config).map(({ bind }) => formatAddress(bind));
 
 /** Finds a listener address that cannot be bound, typically because a peer on the same machine uses it. */
-async function findUnavailablePort(config: Config): Promise<Blocker | undefined> {
+async function findUnavailablePort(config: Config): Promise<JoinObstacle | undefined> {
   for (const { setting, bind } of listenerBinds(config)) {
     const server = createServer();
     const code = await new Promise<string | undefined>((resolve) => {

@@ -1,4 +1,5 @@
-// The keys of the broker claim. Every release reads and writes them, so their format is fixed.
+// The metadata keys of the broker claim, which is the right to run a broker (active-broker-election.ts). Every release
+// reads and writes them, so their format is fixed.
 
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
@@ -20,7 +21,7 @@ export interface Holder {
   readonly dataDirectoryId: string;
   /** Where standbys probe the holder; earlier versions omit it. */
   readonly at?: HolderAddress | undefined;
-  /** The holder fences its predecessor, and then shares the claim. */
+  /** Set if the holder takes the claim only to fence the previous holder, and will then share it with all brokers. */
   readonly forAll?: true;
 }
 
@@ -42,7 +43,7 @@ export function decodeClaim(entry: KeyValue | undefined): ClaimRecord {
   }
 }
 
-/** Removes the claims of lost nodes, so that the remaining nodes do not wait for the lost nodes' leases or disks. */
+/** Removes the claims of permanently lost nodes, so that the remaining nodes do not wait for their leases or disks. */
 export async function forgetHolders(meta: MetaClient, lost: readonly number[]): Promise<void> {
   for (const key of [CLAIM_KEYS.claim, CLAIM_KEYS.disk])
     if (lost.includes(decodeClaim(await meta.get(key)).node ?? 0)) await meta.delete({ key });

@@ -34,6 +34,7 @@ const SHARED_TTL_MS = 4_000;
  */
 const SHARED_RENEW_MS = 1_500;
 
+/** A node that wants the claim. `holder` is the record that it would write. */
 export interface Candidate {
   readonly holder: Holder;
   /** `own`: some messages are stored where only this node can read them. */
@@ -69,10 +70,12 @@ interface ExclusiveGrant {
   readonly serveFromMs: number;
 }
 
+/** The claim as this node holds it, with the renewer of its lease. */
 export type Grant = ExclusiveGrant | { readonly kind: 'shared'; readonly renewer: LeaseRenewer };
 
 export function claimRenewer(kind: Grant['kind'], { meta, clock }: AttemptDeps): LeaseRenewer {
-  const [ttlMs, renewEveryMs] = kind === 'shared' ? [SHARED_TTL_MS, SHARED_RENEW_MS] : [CLAIM_TTL_MS, CLAIM_TTL_MS / 4];
+  const ttlMs = kind === 'shared' ? SHARED_TTL_MS : CLAIM_TTL_MS;
+  const renewEveryMs = kind === 'shared' ? SHARED_RENEW_MS : CLAIM_TTL_MS / 4;
   return new LeaseRenewer({ ttlMs, renewEveryMs }, { meta, clock });
 }
 
@@ -88,12 +91,14 @@ export async function attemptClaim(
   const entries = await Promise.all(READ_KEYS.map((key) => meta.get(key, { signal })));
   const [held, lastEpoch, diskOwner] = entries;
   const current = decodeClaim(held);
+  // The claim is shared already, so this broker only helps to renew its lease.
   if (holder.forAll && current.many) {
     const renewer = claimRenewer('shared', deps);
     if (held?.lease !== undefined) renewer.adopt(held.lease);
     renewer.renewNow();
     return { kind: 'shared', renewer };
   }
+  // Nobody has the claim, and there is no exclusive holder to fence, so it can be shared at once.
   if (holder.forAll && !held && monitor.node === undefined && (await wasShared(lastEpoch, deps))) {
     const grant = await underLease(claimRenewer('shared', deps), signal, async (renewer, lease) => {
       const then = [{ put: { key: CLAIM_KEYS.claim, value: encodeClaim({ many: true }), lease } }];
@@ -105,9 +110,11 @@ export async function attemptClaim(
 
   const isInUse = held !== undefined && current.left !== true && current.dataDirectoryId !== holder.dataDirectoryId;
   if (isInUse) monitor.observe(current.node, current.at);
-  const dead = monitor.isDead ? current.node : undefined;
-  if (dead !== undefined) deps.onDead?.(dead);
-  if (held ? isInUse && !monitor.isDead : !monitor.hasFailed()) return heldBy(monitor.node, current, holder);
+  const deadNode = monitor.isDead ? current.node : undefined;
+  if (deadNode !== undefined) deps.onDead?.(deadNode);
+  // Without the key, the last holder's lease has expired, but the holder may only have missed a renewal.
+  const hasLiveHolder = held ? isInUse && !monitor.isDead : !monitor.hasFailed();
+  if (hasLiveHolder) return standbyReasonFor(monitor.node, current, holder);
   if (diskOwner && decodeClaim(diskOwner).dataDirectoryId !== holder.dataDirectoryId) {
     const why = `the messages of this cluster are on the disk of ${nameOf(decodeClaim(diskOwner).node)}, which is not running (to discard them, remove ${CLAIM_KEYS.disk} from the metadata)`;
     return { why, needs: 'help' };
@@ -128,7 +135,7 @@ export async function attemptClaim(
     await raiseFence(sessions, { key: CLAIM_KEYS.epoch, epoch }, { signal });
     // The holder may only seem dead, because a firewall can also refuse connections. So wait until its lease has
     // expired.
-    const serveFromMs = dead === undefined ? 0 : clock.now() + CLAIM_TTL_MS;
+    const serveFromMs = deadNode === undefined ? 0 : clock.now() + CLAIM_TTL_MS;
     return { kind: 'exclusive', renewer, keyLease: lease, epoch, serveFromMs };
   });
   return grant ?? { why: 'another node has just claimed the broker role' };
@@ -162,7 +169,7 @@ async function wasShared(
   return kvs.length > 0 || (await meta.get(BROKER_KEYS.epochs + lastEpoch.value.toString(), { signal })) !== undefined;
 }
 
-function heldBy(node: number | undefined, current: ClaimRecord, { forAll }: Holder): StandbyReason {
+function standbyReasonFor(node: number | undefined, current: ClaimRecord, { forAll }: Holder): StandbyReason {
   if (current.many) {
     const why =
       'the other nodes run active brokers together (mqtt.cluster.brokers is "many" there), but this node is configured as the only active broker';

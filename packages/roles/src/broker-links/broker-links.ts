@@ -27,7 +27,9 @@ export interface LinkedNode {
   readonly log: Logger;
 }
 
+/** The ports at which other brokers reach this one. */
 export interface OwnPorts {
+  /** The port of the direct link. */
   readonly port: Pick<BrokerPort, 'dial' | 'onTransport' | typeof Symbol.asyncDispose>;
   /** The advertised address of `port`. */
   readonly address: string;
@@ -35,6 +37,7 @@ export interface OwnPorts {
   readonly grpc?: { readonly streams: BrokerStreamServer; readonly address: string } | undefined;
 }
 
+/** Whether the settings select the direct link, a port of its own for traffic between brokers, instead of gRPC. */
 export const selectsDirectLink = ({ mqtt: { cluster } }: Config): boolean =>
   cluster.bind !== undefined || cluster.advertise !== undefined;
 
@@ -77,7 +80,7 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
     });
   }
 
-  /** Resolves if a link to the broker works, or if it has ended. Errors: NoLinkError. */
+  /** Resolves if a link to the peer works, or if the peer is known to have stopped. Errors: NoLinkError. */
   async probe(peer: BrokerAddresses): Promise<void> {
     const transport = await this.#selectorFor(peer).dial();
     if (transport !== 'refused') hangUp(transport);
@@ -104,7 +107,7 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
       const stream = await dialBrokerStream(endpoint, { clock, tls, secret, additionalSecret });
       return stream === 'ended' ? stream : this.#transportOver(stream);
     };
-    return { kind: 'grpc', address: endpoint.address, dial, accepts: () => this.#accepts(endpoint.address) };
+    return { kind: 'grpc', address: endpoint.address, dial, accepts: () => this.#isListening(endpoint.address) };
   }
 
   /**
@@ -119,10 +122,10 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
       if (transport === 'refused') throw new RuntimeError('NO_ANSWER', 'connection refused');
       return transport;
     };
-    return { kind: 'direct', address, dial, accepts: async () => !isOwn && (await this.#accepts(address)) };
+    return { kind: 'direct', address, dial, accepts: async () => !isOwn && (await this.#isListening(address)) };
   }
 
-  async #accepts(address: string): Promise<boolean> {
+  async #isListening(address: string): Promise<boolean> {
     const target = parseAddress(address);
     return target !== undefined && (await findListener(target, this.#node.clock)) !== undefined;
   }

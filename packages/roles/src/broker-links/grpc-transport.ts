@@ -13,26 +13,32 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
-const CLOSED = 'the gRPC stream is closed';
-/** Writes grow from this size while they are fast. A long one would hide the peer's progress, and may delay reads. */
+const CLOSED_MESSAGE = 'the gRPC stream is closed';
+/**
+ * The size limit of a write starts here, and grows while writes are fast. A write that takes long would hide the peer's
+ * progress, and may delay reads.
+ */
 const WRITE_BYTES_MIN = 32 * KiB;
+/** A write that takes this long resets the size limit. */
 const SLOW_WRITE_MS = 250;
 
 export class GrpcTransport implements ClientTransport {
   readonly kind: 'tcp' | 'tls';
   readonly peer: PeerAddress;
   readonly writesDelayReads: boolean = hasWriteDeadlock(process.version.slice(1));
-  /** Resolves with the cause. */
+  /** Resolves with the cause when the transport has closed. */
   readonly closed: Promise<string>;
   readonly #stream: BrokerStream;
   readonly #clock: Clock;
   #onClosed: (cause: string) => void = () => {};
   #receiver: TransportReceiver | undefined;
   #queue: Buffer[] = [];
+  /** The size of the write in progress; 0 if there is none. */
   #writingBytes = 0;
   #writeStartedMs = 0;
   #writeBytesMax = WRITE_BYTES_MIN;
   #state: 'open' | 'ending' | 'closed' = 'open';
+  /** The bytes that are queued or being written. */
   pendingBytes = 0;
 
   constructor(stream: BrokerStream, kind: 'tcp' | 'tls', clock: Clock) {
@@ -43,7 +49,7 @@ export class GrpcTransport implements ClientTransport {
     this.closed = new Promise((resolve) => {
       this.#onClosed = resolve;
     });
-    stream.call.on('error', (error) => this.#close(errorMessage(error))).on('close', () => this.#close(CLOSED));
+    stream.call.on('error', (error) => this.#close(errorMessage(error))).on('close', () => this.#close(CLOSED_MESSAGE));
   }
 
   get unsentBytes(): number {
@@ -54,7 +60,7 @@ export class GrpcTransport implements ClientTransport {
     const { call } = this.#stream;
     this.#receiver = receiver;
     void this.closed.then((cause) => receiver.onClose(cause));
-    if (call.destroyed || call.readableEnded) this.#close(CLOSED);
+    if (call.destroyed || call.readableEnded) this.#close(CLOSED_MESSAGE);
     call.on('data', (data: Buffer) => this.#onData(data, receiver));
     call.on('end', () => this.#state === 'closed' || receiver.onEnd());
     call.resume();
@@ -88,7 +94,7 @@ export class GrpcTransport implements ClientTransport {
   }
 
   destroy(): void {
-    this.#close(CLOSED);
+    this.#close(CLOSED_MESSAGE);
   }
 
   #onData(data: Buffer, receiver: TransportReceiver): void {
@@ -107,6 +113,7 @@ export class GrpcTransport implements ClientTransport {
   }
 
   #writeNext(): void {
+    // Take chunks from the queue up to the size limit, and split the chunk that crosses it.
     let count = 0;
     for (const chunk of this.#queue) {
       const room = this.#writeBytesMax - this.#writingBytes;

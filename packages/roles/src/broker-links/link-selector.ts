@@ -24,6 +24,7 @@ const CLOSED_PORT_MS = 25;
 export interface Link {
   readonly kind: LinkKind;
   readonly address: string;
+  /** Resolves with `ended` if the peer's node reports that the broker has stopped. Rejects if it cannot connect. */
   dial(): Promise<ClientTransport | 'ended'>;
   /** Whether the port accepts a TCP connection. Never rejects. */
   accepts(): Promise<boolean>;
@@ -38,7 +39,7 @@ export interface LinkSelectorDeps {
 type Success = { readonly link: Link; readonly result: ClientTransport | 'ended' };
 type Failure = { readonly link: Link; readonly error: unknown };
 
-/** No link works. It has the `code` of the first failure. */
+/** No link works. The message lists each address with its failure, and `code` is that of the first failure. */
 export class NoLinkError extends Error {
   readonly code: unknown;
 
@@ -52,39 +53,40 @@ export class LinkSelector {
   /** One or two, in the order of preference. */
   readonly links: readonly Link[];
   readonly #deps: LinkSelectorDeps;
-  #first: Link;
+  /** The link that last worked, or else the preferred one. */
+  #firstToDial: Link;
   #lastConnected: { readonly link: Link; readonly endpoint: Taken } | undefined;
-  /** The unused link, if its port accepted nothing when it was last checked. */
-  #closed: Link | undefined;
+  /** The link that is not in use, if its port accepted no connection when it was last checked. */
+  #blockedLink: Link | undefined;
 
   constructor(links: readonly Link[], deps: LinkSelectorDeps) {
     this.links = links;
     this.#deps = deps;
-    this.#first = at(links, 0);
+    this.#firstToDial = at(links, 0);
   }
 
   /** Resolves with `refused` if the peer has stopped. Errors: NoLinkError. */
   async dial(): Promise<ClientTransport | 'refused'> {
-    const other = this.#otherThan(this.#first);
-    const dialing = attempt(this.#first);
-    const early = await this.#within(HEAD_START_MS, dialing);
-    if (early && 'result' in early) return this.#use(early);
-    const checking = this.#checkPorts();
+    const other = this.#otherThan(this.#firstToDial);
+    const dialing = attempt(this.#firstToDial);
+    const earlyOutcome = await this.#within(HEAD_START_MS, dialing);
+    if (earlyOutcome && 'result' in earlyOutcome) return this.#use(earlyOutcome);
+    const portCheck = this.#checkPorts();
     const dialingOther = other && attempt(other);
     const first = await dialing;
-    if ('result' in first || (await checking) === 'all closed') {
+    if ('result' in first || (await portCheck) === 'all closed') {
       void dialingOther?.then(discard);
       return 'result' in first ? this.#use(first) : 'refused';
     }
     const second = await dialingOther;
     if (second && 'result' in second) return this.#use(second);
-    if ((await checking) === 'direct port closed') return 'refused'; // the gRPC port outlives a broker
+    if ((await portCheck) === 'direct port closed') return 'refused'; // the gRPC port outlives a broker
     throw new NoLinkError(second ? [first, second] : [first]);
   }
 
   /** Makes the next dial() begin with the preferred link. */
   reset(): void {
-    this.#first = at(this.links, 0);
+    this.#firstToDial = at(this.links, 0);
   }
 
   /** Whether the preferred link works now. */
@@ -99,10 +101,11 @@ export class LinkSelector {
    * time out.
    */
   async checkUnusedPort(): Promise<void> {
-    const unused = this.#otherThan(this.#first);
-    this.#closed = (await unused?.accepts()) ? undefined : unused;
+    const unused = this.#otherThan(this.#firstToDial);
+    this.#blockedLink = (await unused?.accepts()) ? undefined : unused;
   }
 
+  /** Returns the result of `work`, or undefined if it takes longer than `ms`. */
   async #within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
     return (await waitAtMost(this.#deps.clock, ms, work)) === 'done' ? await work : undefined;
   }
@@ -113,12 +116,13 @@ export class LinkSelector {
 
   #use({ link, result }: Success): ClientTransport | 'refused' {
     if (result === 'ended') return 'refused';
-    this.#first = link;
+    this.#firstToDial = link;
     this.#lastConnected = { link, endpoint: { ip: result.peer.address, port: result.peer.port } };
-    if (this.#closed === link) this.#closed = undefined;
+    if (this.#blockedLink === link) this.#blockedLink = undefined;
     return result;
   }
 
+  /** Looks for evidence that the peer has stopped, starting at the endpoint that was last connected. */
   async #checkPorts(): Promise<'all closed' | 'direct port closed' | 'unknown'> {
     const { clock, refuses } = this.#deps;
     const last = this.#lastConnected;
@@ -126,8 +130,10 @@ export class LinkSelector {
     if (last === undefined || !(await refuses(last.endpoint))) return 'unknown';
     const other = this.#otherThan(last.link);
     if (other === undefined) return 'all closed';
-    const briefMs = CLOSED_PORT_MS + 2 * (clock.now() - startedMs);
-    const accepts = await (other === this.#closed ? this.#within(briefMs, other.accepts()) : other.accepts());
+    const blockedPortWaitMs = CLOSED_PORT_MS + 2 * (clock.now() - startedMs);
+    const accepts = await (other === this.#blockedLink
+      ? this.#within(blockedPortWaitMs, other.accepts())
+      : other.accepts());
     if (!accepts) return 'all closed';
     return last.link.kind === 'direct' ? 'direct port closed' : 'unknown';
   }

@@ -11,16 +11,18 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { LinkSelector } from './link-selector.js';
 
-/** A broker probes one peer in this time on average, so the cost does not grow with the cluster. */
-const PROBE_MS = 10_000;
+/** Each route is probed at this interval times the number of routes, so the cost does not grow with the cluster. */
+const PROBE_MS_PER_PEER = 10_000;
 const RETRY_MS = 1_000;
-/** One probe can fail because a machine is busy. */
-const FAILURES_MIN = 2;
+/** A route counts as blocked after this many failed probes in a row. One can fail because a machine is busy. */
+const BLOCKED_AFTER_FAILURES = 2;
 
 interface MonitoredRouteDeps {
+  /** The peer's node id. */
   readonly node: number;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Whether a connection to the peer is open, and the peer is responding on it. */
   readonly isHeard: () => boolean;
   readonly kindOf: (transport: ClientTransport) => LinkKind;
   /** The open routes of this broker. A route adds and removes itself. */
@@ -31,9 +33,11 @@ export class MonitoredRoute implements PeerRoute {
   readonly #selector: LinkSelector;
   readonly #deps: MonitoredRouteDeps;
   readonly #closing = new AbortController();
+  /** The link of the last connection; undefined before the first. */
   #kind: LinkKind | undefined;
+  /** The last connection that this broker opened, as opposed to one that it accepted. */
   #dialed: ClientTransport | undefined;
-  #failures = 0;
+  #failedProbes = 0;
 
   constructor(selector: LinkSelector, deps: MonitoredRouteDeps) {
     this.#selector = selector;
@@ -44,9 +48,10 @@ export class MonitoredRoute implements PeerRoute {
 
   get status(): LinkStatus {
     const isFallback = this.#kind === 'direct' && this.#selector.links.length > 1;
-    return { kind: this.#kind, isFallback, isBlocked: this.#failures >= FAILURES_MIN };
+    return { kind: this.#kind, isFallback, isBlocked: this.#failedProbes >= BLOCKED_AFTER_FAILURES };
   }
 
+  /** Resolves with `refused` if the peer has stopped. Errors: NoLinkError. */
   async dial(): Promise<ClientTransport | 'refused'> {
     const result = await this.#selector.dial();
     if (result !== 'refused') this.#dialed = result;
@@ -78,9 +83,9 @@ export class MonitoredRoute implements PeerRoute {
    */
   async #confirmFallback(transport: ClientTransport): Promise<void> {
     const { node, log } = this.#deps;
-    const isNeedless = await this.#selector.reachesPreferred();
+    const isFallbackNeedless = await this.#selector.reachesPreferred();
     if (this.#closing.signal.aborted) return;
-    if (isNeedless) {
+    if (isFallbackNeedless) {
       this.#selector.reset();
       transport.destroy();
     } else log.info(`the broker of node ${node} cannot be reached over gRPC, so this node uses the direct link`);
@@ -92,7 +97,7 @@ export class MonitoredRoute implements PeerRoute {
     for (let waitMs = RETRY_MS; ; ) {
       await pause(clock, waitMs, signal, 'aligned');
       if (signal.aborted) return;
-      waitMs = isHeard() && (await this.#probe()) ? PROBE_MS * routes.size : RETRY_MS;
+      waitMs = isHeard() && (await this.#probe()) ? PROBE_MS_PER_PEER * routes.size : RETRY_MS;
     }
   }
 
@@ -101,19 +106,21 @@ export class MonitoredRoute implements PeerRoute {
     const { node, log, isHeard } = this.#deps;
     try {
       const transport = await this.#selector.dial();
+      // The peer seems to have stopped. As in a NoLinkError, the message lists the addresses, for the warning below.
       if (transport === 'refused')
         throw new RuntimeError('NO_ANSWER', this.#selector.links.map(({ address }) => address).join(' or '));
       hangUp(transport);
     } catch (error) {
-      this.#failures = isHeard() ? this.#failures + 1 : 0; // a peer that is down is reported elsewhere
-      if (this.#failures === FAILURES_MIN)
+      this.#failedProbes = isHeard() ? this.#failedProbes + 1 : 0; // a peer that is down is reported elsewhere
+      if (this.#failedProbes === BLOCKED_AFTER_FAILURES)
         log.warn(
           `this node cannot open a new connection to the broker of node ${node} at ${errorMessage(error)}, so it would stay on standby after a restart: check the firewall and the advertised address of node ${node}`,
         );
       return false;
     }
     if (this.status.isBlocked) log.info(`this node can connect to the broker of node ${node} again`);
-    this.#failures = 0;
+    this.#failedProbes = 0;
+    // Also learn whether the port of the other link is blocked, so that a failover need not wait for it.
     await this.#selector.checkUnusedPort();
     return true;
   }

@@ -1,5 +1,5 @@
-// admin.token in the data directory lets local commands read routes that require a login (see http.open), even while
-// the metadata is unavailable. Only the server's user can read the file.
+// admin.token in the data directory lets local commands read HTTP routes that require a login (see the setting
+// http.open), even while the metadata is unavailable. Only the server's user can read the file.
 
 import { randomBytes } from 'node:crypto';
 import { readFile, rm } from 'node:fs/promises';

@@ -19,8 +19,11 @@ export function serviceAccountOf(directory: string): Account | undefined {
 }
 
 interface Ownership extends Disposable {
+  /** Gives root's files to the owners of their directories now. */
   transfer(): void;
-  /** Throws the error. If another process holds the directory, its files keep their owner. */
+  /**
+   * Rethrows the error. If it says that another process has locked the directory, no files are transferred any more.
+   */
   cancelIfRefused(error: unknown): never;
 }
 
@@ -30,11 +33,12 @@ interface Ownership extends Disposable {
  * owner of the data directory.
  */
 export function preserveOwnership({ data_path: path, journal }: Config): Ownership {
-  const service = serviceAccountOf(path);
+  const dataPathOwner = serviceAccountOf(path);
   let targets = [path, ...journal.data_dirs].flatMap((directory) => {
     const owner = serviceAccountOf(directory);
-    const account = owner ?? service;
-    if (account === undefined || !(isUnused(directory) || (owner && isOfNode(directory)))) return [];
+    const account = owner ?? dataPathOwner;
+    // Only a missing or empty directory qualifies, or a node's directory that a service account owns.
+    if (account === undefined || !(isUnused(directory) || (owner && isNodeDirectory(directory)))) return [];
     return [{ top: existsSync(directory) ? realpathSync(directory) : firstMissing(directory), account }];
   });
   const transfer = (): void => {
@@ -92,7 +96,7 @@ export function ignoreChownError(error: unknown): void {
  * Whether the directory belongs to a node. A mistyped path must not give root's files to the owner of some other
  * directory.
  */
-const isOfNode = (directory: string): boolean => NODE_FILES.some((name) => existsSync(join(directory, name)));
+const isNodeDirectory = (directory: string): boolean => NODE_FILES.some((name) => existsSync(join(directory, name)));
 
 function isUnused(directory: string): boolean {
   if (!existsSync(directory)) return true;
@@ -102,6 +106,7 @@ function isUnused(directory: string): boolean {
   );
 }
 
+/** Returns the outermost directory of the path that does not exist yet. */
 function firstMissing(path: string): string {
   const parent = dirname(resolve(path));
   return existsSync(parent) ? resolve(path) : firstMissing(parent);

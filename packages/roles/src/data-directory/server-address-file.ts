@@ -76,8 +76,9 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
   const recorded = await readFile(join(dataPath, FILE), 'utf8')
     .then(JSON.parse)
     .catch(() => undefined); // not written yet
-  const isIts = recorded?.pid === pid && typeof recorded.addresses === 'object' && recorded.addresses !== null;
-  if (!isIts) return { pid, addresses: {} };
+  const isWrittenByHolder =
+    recorded?.pid === pid && typeof recorded.addresses === 'object' && recorded.addresses !== null;
+  if (!isWrittenByHolder) return { pid, addresses: {} };
   const { addresses, stopMsMax, isStopping, isEmbedded, waitingFor } = recorded;
   return {
     pid,
@@ -92,23 +93,23 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
 type BindSetting = 'http.bind' | 'grpc.bind';
 
 /**
- * Whether the server is identified by its data directory. This is false only if an address was given and a directory
- * was not.
+ * Whether a command may look up the server's address in the data directory. This is false only if the user gave an
+ * address and no directory.
  */
 export function isNamedByDirectory({ given }: LoadedConfig, setting: BindSetting): boolean {
   return given.has('data_path') || !given.has(setting);
 }
 
 /**
- * Whether to use only the address recorded in the data directory, because another server may listen at the configured
- * address. This applies if a directory was given without an address. It also applies if the directory was given as a
- * flag and the address was given in another way.
+ * Whether a command must use only the address in the data directory, and not fall back to the configured address, at
+ * which another server may listen. This applies if a directory was given without an address. It also applies if the
+ * directory was given as a flag and the address was given in another way.
  */
 export function isOnlyFromDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
-  const isTyped = (key: string) => origins.get(key)?.startsWith('flag ') === true;
-  return given.has('data_path') && (!given.has(setting) || (isTyped('data_path') && !isTyped(setting)));
+  const isFlag = (key: string) => origins.get(key)?.startsWith('flag ') === true;
+  return given.has('data_path') && (!given.has(setting) || (isFlag('data_path') && !isFlag(setting)));
 }
 
-/** Returns undefined unless the server waits to join its cluster. */
+/** Says why the server has not joined its cluster yet; undefined if it is not waiting for that. */
 export const explainWaiting = (dataPath: string, server: RunningServer | undefined): string | undefined =>
   server?.waitingFor && `the node on ${dataPath} has not joined its cluster yet: ${server.waitingFor}`;

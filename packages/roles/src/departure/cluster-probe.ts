@@ -27,6 +27,7 @@ export interface ProbedNode extends NodeRecord {
   /** Undefined if the node does not respond. */
   readonly state: NodeState | undefined;
   readonly clients: number;
+  /** Whether the node is shutting down, or has been removed from the members of the metadata. */
   readonly isStopping: boolean;
 }
 
@@ -39,16 +40,16 @@ export interface ProbedCluster {
 }
 
 /**
- * `leaving` counts as running for as long as it is registered, because it may only be slow. Errors: MetaError,
- * JournalError, and those of `membership`.
+ * `leaving` is the id of the node that is to stop or be removed. It counts as running for as long as it is registered,
+ * because it may only be slow. Errors: MetaError, JournalError, and those of `membership`.
  */
 export async function probeCluster(leaving: number, access: ClusterAccess): Promise<ProbedCluster> {
   const { meta, calls } = access;
   const membership = await access.membership();
   const metadata = membership && metadataOf(membership);
   const members = metadata && [...metadata.voters, ...metadata.learners];
-  /** The states of the nodes that probe their peers, which older versions do not. */
-  const witnesses: NodeState[] = [];
+  /** The states of the running nodes that report which peers they cannot reach, which older versions do not. */
+  const peerReports: NodeState[] = [];
   const probe = async (node: NodeRecord): Promise<ProbedNode> => {
     const { grpc } = node.addresses;
     const summary =
@@ -56,7 +57,7 @@ export async function probeCluster(leaving: number, access: ClusterAccess): Prom
         ? undefined
         : await calls.broker(grpc, node.nodeId, { probePeers: true }).catch(() => undefined);
     const state = summary && nodeStateOf(summary);
-    if (state?.phase === 'running' && summary?.nodeState !== undefined) witnesses.push(state);
+    if (state?.phase === 'running' && summary?.nodeState !== undefined) peerReports.push(state);
     const isRemoved = node.roles.includes('meta') && members?.includes(node.nodeId) === false;
     return { ...node, state, clients: summary?.clients ?? 0, isStopping: isRemoved || state?.phase === 'stopping' };
   };
@@ -64,14 +65,17 @@ export async function probeCluster(leaving: number, access: ClusterAccess): Prom
   const registered = await Promise.all(records.map(probe));
   const rows = await readNodeRows(meta); // a probe may have taken seconds
   const states = new Map(registered.flatMap(({ nodeId, state }) => (state ? [[nodeId, state]] : [])));
-  const silent = registered.filter(({ state }) => !state).map(({ nodeId }) => nodeId);
-  const runsElsewhere = (id: number) =>
-    silent.includes(id) &&
-    witnesses.some(({ unreachablePeers }) => unreachablePeers.every(({ nodeId }) => nodeId !== id));
+  const unansweringIds = registered.filter(({ state }) => !state).map(({ nodeId }) => nodeId);
+  const isReachedByAnotherNode = (id: number) =>
+    unansweringIds.includes(id) &&
+    peerReports.some(({ unreachablePeers }) => unreachablePeers.every(({ nodeId }) => nodeId !== id));
   const observation = {
     states,
-    unresponsive: silent.filter((id) => id !== leaving),
-    brokenLinks: reportedLinks(states).filter(({ toNodeId }) => states.has(toNodeId) || runsElsewhere(toNodeId)),
+    unresponsive: unansweringIds.filter((id) => id !== leaving),
+    // A failed connection is a broken link only if its target is known to be running.
+    brokenLinks: reportedLinks(states).filter(
+      ({ toNodeId }) => states.has(toNodeId) || isReachedByAnotherNode(toNodeId),
+    ),
   };
   const topology = withObservation({ ...(await readTopology(meta, rows, metadata)), metadata }, observation);
   return { rows, topology, registered, membership };

@@ -17,14 +17,15 @@ interface CleanupDeps {
   readonly sessions: MetaClient;
   readonly clock: Clock;
   readonly log: Pick<Logger, 'info'>;
+  /** How long a broker that stores nothing may be offline before its keys are deleted. */
   readonly forgetAfterMs: number;
 }
 
 export class DepartedNodeCleanup {
   readonly #deps: CleanupDeps;
   /** When this process first saw each node offline, or `deleted` once only its decommission record is left. */
-  #offline = new Map<number, number | 'deleted'>();
-  readonly #excluded = new Set<number>();
+  #offlineSinceMs = new Map<number, number | 'deleted'>();
+  readonly #excludedFromJournal = new Set<number>();
   /**
    * Whether to look for nodes that `recover` has given up. True at startup and after the row of an offline node
    * disappears, because a recovery either restarts this node or deletes such rows.
@@ -39,18 +40,19 @@ export class DepartedNodeCleanup {
   async run(rows: readonly NodeRow[]): Promise<void> {
     const { clock, forgetAfterMs } = this.#deps;
     const offline = rows.filter(({ state }) => state !== 'active');
-    this.#mayHaveLostNodes ||= [...this.#offline.keys()].some((id) => rows.every((row) => row.id !== id));
-    this.#offline = new Map(offline.map(({ id }) => [id, this.#offline.get(id) ?? clock.now()]));
+    this.#mayHaveLostNodes ||= [...this.#offlineSinceMs.keys()].some((id) => rows.every((row) => row.id !== id));
+    this.#offlineSinceMs = new Map(offline.map(({ id }) => [id, this.#offlineSinceMs.get(id) ?? clock.now()]));
     for (const row of offline) {
-      const sinceMs = this.#offline.get(row.id);
+      const sinceMs = this.#offlineSinceMs.get(row.id);
       if (typeof sinceMs !== 'number') continue;
-      const isOverdue = clock.now() - sinceMs >= forgetAfterMs;
-      if (isOverdue && row.settings?.storesData === false) await this.#deleteSettings(row);
-      if (await this.#isGone(row, isOverdue)) await this.#deleteKeys(row);
+      const isLongOffline = clock.now() - sinceMs >= forgetAfterMs;
+      if (isLongOffline && row.settings?.storesData === false) await this.#deleteSettings(row);
+      if (await this.#isGone(row, isLongOffline)) await this.#deleteKeys(row);
     }
     if (this.#mayHaveLostNodes) await this.#finishRecovery(rows);
   }
 
+  /** Deletes the remaining keys of the nodes that `recover` has given up, unless a new node has taken the id. */
   async #finishRecovery(rows: readonly NodeRow[]): Promise<void> {
     const { meta } = this.#deps;
     const { prefix } = NODE_KEYS.lost;
@@ -59,8 +61,8 @@ export class DepartedNodeCleanup {
     for (const { key } of kvs) {
       const id = Number(key.slice(prefix.length));
       const row = rows.find((one) => one.id === id);
-      const isReused = (row?.expectation ?? row?.settings ?? row?.joined) !== undefined;
-      if (isReused) await meta.delete({ key });
+      const isIdReused = (row?.expectation ?? row?.settings ?? row?.joined) !== undefined;
+      if (isIdReused) await meta.delete({ key });
       else await this.#deleteKeys(row ?? { id, entries: {} });
     }
   }
@@ -71,8 +73,8 @@ export class DepartedNodeCleanup {
    */
   async excludeFromJournal(removedMembers: readonly number[]): Promise<void> {
     for (const node of removedMembers)
-      if (!this.#excluded.has(node) && (await excludeJournalNode(this.#deps.meta, node)) === 'left out')
-        this.#excluded.add(node);
+      if (!this.#excludedFromJournal.has(node) && (await excludeJournalNode(this.#deps.meta, node)) === 'left out')
+        this.#excludedFromJournal.add(node);
   }
 
   /**
@@ -85,13 +87,16 @@ export class DepartedNodeCleanup {
     await this.#deps.meta.transact({ when, then: [{ delete: { key } }] });
   }
 
-  async #isGone(row: NodeRow, isOverdue: boolean): Promise<boolean> {
+  /** Whether the offline node has left for good. Also advances the removal of a node that was replaced. */
+  async #isGone(row: NodeRow, isLongOffline: boolean): Promise<boolean> {
     const { id, joined, decommission, isInJournal } = row;
     // Wait before deleting the keys of a broker-only node: its decommission record goes with them, and `nodes delete`
     // needs that record to report completion.
-    if (isOnlyBroker(row) && !isOverdue) return false;
+    if (isOnlyBroker(row) && !isLongOffline) return false;
     if (decommission !== 'removed')
-      return isOverdue && !isInJournal && joined?.roles.includes('broker') === true && !joined.roles.includes('meta');
+      return (
+        isLongOffline && !isInJournal && joined?.roles.includes('broker') === true && !joined.roles.includes('meta')
+      );
     if (!isInJournal) return true;
     if (joined === undefined) return false; // it has no successor, so an operator finishes or cancels the removal
     const removal = { node: id, progress: decommission, isMember: false, hasReplicasToMove: false };
@@ -117,7 +122,7 @@ export class DepartedNodeCleanup {
     // Other nodes keep their decommission record, so that they cannot rejoin with their old data.
     if (isOnlyBroker(row)) keys.push(keyOf('decommission', id));
     if (!(await meta.transact({ when, then: keys.map((key) => ({ delete: { key } })) })).succeeded) return;
-    this.#offline.set(id, 'deleted');
+    this.#offlineSinceMs.set(id, 'deleted');
     if (joined) log.info({ departed: id }, `node ${id} has left the cluster`);
   }
 }

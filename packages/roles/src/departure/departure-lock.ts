@@ -8,15 +8,20 @@ import type { ClusterTopology } from '../fault-tolerance/outages.js';
 import { expectRestart } from '../node-table/expected-nodes.js';
 import { type ClusterAccess, type ProbedCluster, probeCluster } from './cluster-probe.js';
 
-const LOCK = 'stopping-node';
+const LOCK_KEY = 'stopping-node';
 /**
  * The lock outlives a stop by `ttlMs`. That must be well above three seconds, because a stopped journal node may count
  * as live for that long.
  */
 const LOCK_LEASE = { ttlMs: 10_000, renewEveryMs: 2_000 } as const;
 
-const BUSY: Obstacle = { needs: 'time', reason: 'Another node is stopping, or has just stopped.', advice: '' };
+const ANOTHER_NODE_STOPPING: Obstacle = {
+  needs: 'time',
+  reason: 'Another node is stopping, or has just stopped.',
+  advice: '',
+};
 
+/** Returns why the node must not leave now, or undefined if it may. */
 export type DepartureCheck = (topology: ClusterTopology, node: number) => Obstacle | undefined;
 
 export type StopAttempt =
@@ -64,9 +69,10 @@ export async function withDepartureLock<Result>(
 
 const newLease = ({ meta, clock }: ClusterAccess): LeaseRenewer => new LeaseRenewer(LOCK_LEASE, { meta, clock });
 
-/** If this fails, the lease expires. */
+/** Ignores a failure, because the lease then expires by itself. */
 const unlock = (lease: LeaseRenewer): Promise<void> => lease.revoke().catch(() => {});
 
+/** Runs the check, takes the lock, and checks again. No lock is needed for a node that is down, or is the only one. */
 async function checkAndLock(
   node: number,
   { check, lease }: { readonly check: DepartureCheck; readonly lease: LeaseRenewer },
@@ -75,8 +81,11 @@ async function checkAndLock(
   const evaluate = async () => {
     const cluster = await probeCluster(node, access);
     const obstacle = check(cluster.topology, node);
-    const isBusy = cluster.registered.some(({ nodeId, isStopping }) => nodeId !== node && isStopping);
-    return { ...cluster, obstacle: isBusy && obstacle?.needs !== 'reconfiguration' ? BUSY : obstacle };
+    const isAnotherStopping = cluster.registered.some(({ nodeId, isStopping }) => nodeId !== node && isStopping);
+    return {
+      ...cluster,
+      obstacle: isAnotherStopping && obstacle?.needs !== 'reconfiguration' ? ANOTHER_NODE_STOPPING : obstacle,
+    };
   };
   const before = await evaluate();
   const { nodes, metadata } = before.topology;
@@ -84,10 +93,10 @@ async function checkAndLock(
   if (before.obstacle || !isRunning || nodes.length === 1) return before;
   const { meta } = access;
   const id = await lease.acquire();
-  const put = { key: LOCK, value: Buffer.from(JSON.stringify({ host: hostname(), node })), lease: id };
-  await meta.transact({ when: [unchanged(LOCK, undefined)], then: [{ put }] });
-  const isHeld = async () => (await meta.get(LOCK))?.lease === id;
-  if (!(await isHeld())) return { ...before, obstacle: BUSY };
+  const put = { key: LOCK_KEY, value: Buffer.from(JSON.stringify({ host: hostname(), node })), lease: id };
+  await meta.transact({ when: [unchanged(LOCK_KEY, undefined)], then: [{ put }] });
+  const isHeld = async () => (await meta.get(LOCK_KEY))?.lease === id;
+  if (!(await isHeld())) return { ...before, obstacle: ANOTHER_NODE_STOPPING };
   const after = await evaluate(); // the previous holder may have stopped its node since the first check
-  return (await isHeld()) ? after : { ...after, obstacle: BUSY };
+  return (await isHeld()) ? after : { ...after, obstacle: ANOTHER_NODE_STOPPING };
 }

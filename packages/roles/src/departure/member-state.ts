@@ -1,4 +1,4 @@
-// Classifies the members of the metadata by their progress. Pure.
+// Classifies the Raft members of the metadata service by how well they follow the leader. Pure.
 
 import type { MemberStatus, MembershipStatus } from '@robustmq/meta-raft/client';
 import type { ClusterTopology } from '../fault-tolerance/outages.js';

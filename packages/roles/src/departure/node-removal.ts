@@ -18,10 +18,11 @@ export interface Removal {
   readonly node: number;
   /** Undefined until the removal is recorded in the metadata and the node's journal is draining. */
   readonly progress: NodeRow['decommission'];
+  /** Whether the node is a Raft member of the metadata service. */
   readonly isMember: boolean;
   /** Set while the node is registered. */
   readonly running?: Pick<ProbedNode, 'isStopping' | 'clients'> | undefined;
-  /** Whether to wait for the re-replication controller. */
+  /** Whether the removal must wait until the journal has moved the node's replicas to other nodes. */
   readonly hasReplicasToMove: boolean;
   /**
    * Whether `recover` has already removed the node from the metadata and the journal. Its id may then be used again.
@@ -32,6 +33,10 @@ export interface Removal {
 /** What a removal waits for, or `done`. */
 export type RemovalPhase = 'movingReplicas' | 'movingClients' | 'stopping' | 'done';
 
+/**
+ * `excludeNode` records the node as removed, so that it cannot start again. `unregister` deletes it from the journal
+ * and from the expected nodes. `giveUp` releases the claims and keys of a node that `recover` has removed.
+ */
 export type RemovalStep =
   | 'drainJournal'
   | 'drainClients'
@@ -88,7 +93,7 @@ export function removalSteps({ progress, isMember, running, hasReplicasToMove, i
 /** Takes steps until one has to wait. Errors: MetaError, JournalError, and those of the remover. */
 export async function advanceRemoval(removal: Removal, remover: Remover): Promise<RemovalPhase> {
   for (const step of removalSteps(removal)) {
-    const waitingFor = await take(step, removal.node, remover);
+    const waitingFor = await takeStep(step, removal.node, remover);
     if (waitingFor) return waitingFor;
     await remover.onStep?.(step);
   }
@@ -101,7 +106,8 @@ export async function removeLostNodes(meta: MetaClient, lost: readonly number[])
   for (const node of lost) await advanceRemoval({ ...removal, node }, { meta });
 }
 
-async function take(step: RemovalStep, node: number, remover: Remover): Promise<RemovalPhase | undefined> {
+/** Returns what the removal has to wait for, or undefined if the step is complete. */
+async function takeStep(step: RemovalStep, node: number, remover: Remover): Promise<RemovalPhase | undefined> {
   const { meta, guard = (_, act) => act(), abandonReplicas } = remover;
   const exclude = () => recordDecommission(meta, node, 'removed');
   switch (step) {
@@ -112,10 +118,10 @@ async function take(step: RemovalStep, node: number, remover: Remover): Promise<
       });
       return undefined;
     case 'drainClients':
-      return (await needed(remover.process).drainClients()) ? 'movingClients' : undefined;
+      return (await requireAction(remover.process).drainClients()) ? 'movingClients' : undefined;
     case 'removeMember':
       await guard(checkNodeRemoval, async () => {
-        await needed(remover.removeMember)();
+        await requireAction(remover.removeMember)();
         // This write can fail if the removed node itself runs it. That is harmless: the node cannot restart as a
         // member, and a later step repeats the write.
         await exclude().catch(() => {});
@@ -124,7 +130,7 @@ async function take(step: RemovalStep, node: number, remover: Remover): Promise<
     case 'stop':
       await guard(checkNodeRemoval, async () => {
         await exclude(); // before the stop, because a service manager may restart the node at once
-        await needed(remover.process).stop();
+        await requireAction(remover.process).stop();
       });
       return undefined;
     case 'excludeNode':
@@ -134,6 +140,7 @@ async function take(step: RemovalStep, node: number, remover: Remover): Promise<
       const outcome = await forgetJournalNode(meta, node);
       if (outcome === 'is live') return 'stopping';
       if (outcome === 'has something') {
+        // The journal still depends on the node's disks.
         if (abandonReplicas === undefined) return 'movingReplicas';
         await abandonReplicas();
       }
@@ -157,7 +164,7 @@ async function take(step: RemovalStep, node: number, remover: Remover): Promise<
   }
 }
 
-function needed<Action>(action: Action | undefined): Action {
+function requireAction<Action>(action: Action | undefined): Action {
   assert(action !== undefined, 'the remover can take every step of this removal');
   return action;
 }

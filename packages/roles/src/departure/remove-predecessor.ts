@@ -10,7 +10,9 @@ import { type ClusterAccess, probeCluster } from './cluster-probe.js';
 import { withDepartureLock } from './departure-lock.js';
 import { advanceRemoval, removalOf } from './node-removal.js';
 
-/** Returns why the node cannot be removed yet. Errors: those of probeCluster(). */
+/**
+ * Returns why the node cannot be removed yet, or undefined once its removal has begun. Errors: those of probeCluster().
+ */
 export async function removePredecessor(
   id: number,
   access: ClusterAccess,
@@ -22,8 +24,8 @@ export async function removePredecessor(
   const member = membership?.members.find((one) => one.id === id);
   if (member?.progress || registered.some(({ nodeId }) => nodeId === id))
     return 'it is still registered. If it is down, that ends within about 10 seconds. If it runs elsewhere, give this node its own address';
-  const refilled = nodeBeingReplaced(topology.journal, id);
-  if (refilled !== undefined) return `the replicas of node ${refilled} are still being re-created`;
+  const otherReplacedNode = nodeBeingReplaced(topology.journal, id);
+  if (otherReplacedNode !== undefined) return `the replicas of node ${otherReplacedNode} are still being re-created`;
   const leader = membership?.members.find((one) => one.id === membership.leader)?.progress?.endpoint;
   if (leader === undefined) return 'the metadata has no leader';
   return await withDepartureLock(id, checkNodeRemoval, access, async (obstacle) => {

@@ -13,7 +13,7 @@ import { refreshPeers } from '../start/peer-request-handlers.js';
 export interface ClusterStatus {
   /** Undefined until the node has read the metadata. */
   readonly faultTolerance: FaultToleranceReport | undefined;
-  /** Replaces the health check `cluster`, which has a grace period. */
+  /** What is wrong with the cluster now. The health check `cluster` reports problems only after a grace period. */
   readonly problems: string[];
 }
 
@@ -29,7 +29,7 @@ export async function currentClusterStatus({ facts }: Pick<Node, 'facts'>): Prom
   return { faultTolerance, problems: [...(problem ? [problem] : []), ...changing] };
 }
 
-/** See tryLockForStop(). Errors: MetaError, JournalError. */
+/** Takes the cluster's lock for stopping a node, if this node may stop now. Errors: MetaError, JournalError. */
 export async function lockOwnStop({
   config,
   clock,

@@ -8,7 +8,10 @@ import { readActiveSettings } from '../settings/stored-settings.js';
 import type { BrokerRoleDeps } from '../start/broker-restart-loop.js';
 import { startNodeBroker } from '../start/start-node-broker.js';
 
-/** The application's side of a node. Each rejoin creates a new broker, so each method is called many times. */
+/**
+ * What the application supplies to its node. A node creates a new broker each time that it rejoins the other brokers,
+ * so each method may be called many times.
+ */
 export interface EmbeddedBrokerHost extends Required<Pick<StartBrokerDeps, 'hooks' | 'refusalLogLevel'>> {
   brokerOptions(): BrokerOptions;
   /** Called before the broker opens its listeners. */

@@ -17,8 +17,10 @@ export function nodeLogger(target: Logger, isParentSilent = () => false): NodeLo
     warn: method('warn'),
     error: method('error'),
     child: (fields) => nodeLogger(target.child(fields), isSilent),
+    // The application controls the level and the flushing of its own logger.
     setLevel: () => {},
     flush: () => {},
+    // `show` prints unformatted lines to the terminal, which an embedded node leaves to the application.
     show: undefined,
   };
   return logger;

@@ -9,7 +9,10 @@ import type { Node } from '../node/node.js';
 
 const CHECK_INTERVAL_MS = 2000;
 
-/** If this node has unreplicated shards, sets the cluster's replication factor once enough nodes are live. Never rejects. */
+/**
+ * If this node has unreplicated shards, sets the cluster's replication factor once enough nodes are live. Never
+ * rejects.
+ */
 export async function replicateAfterGrowth(
   { config, clock, context, recoveryRequested, log }: Node,
   meta: MetaClient,
@@ -17,6 +20,7 @@ export async function replicateAfterGrowth(
   const { replication_factor: replicationFactor } = config.journal;
   const attempt = async (): Promise<'done' | 'waiting'> => {
     const { sets, disks, targetFactor } = await readReplicaLayout(meta);
+    // The replicas of an unreplicated shard are not movable. Shards with relaxed durability are meant to have only one.
     const hasUnreplicated = sets.some(
       (set) => !set.isMovable && !set.isRelaxed && set.replicas[0]?.node === config.node_id,
     );

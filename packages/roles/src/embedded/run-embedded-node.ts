@@ -21,7 +21,7 @@ import { replicateAfterGrowth } from './replicate-after-growth.js';
 export type EmbeddedNode = Pick<Node, 'health' | 'metrics' | 'config' | 'clock' | 'tls' | 'facts'>;
 
 export interface EmbeddedNodeOptions {
-  /** Returns the settings, with those that the node has learned through `join`. */
+  /** Returns the settings, including those that the node has learned by joining a cluster, such as its id. */
   readonly load: () => LoadedConfig;
   readonly version: string;
   readonly logger: Logger;
@@ -38,7 +38,8 @@ export async function runEmbeddedNode(options: EmbeddedNodeOptions): Promise<voi
   const stop = new AbortController();
   const requestStop = () => stop.abort({ kind: 'signal', signal: 'SIGTERM' }); // the reason of a graceful shutdown
   onAbort(signal, requestStop);
-  // At its shutdown deadline a server exits. Here the stores close instead, which fails the calls that wait for peers.
+  // A server exits at its shutdown deadline, but an application must not. The stores are closed instead, which fails
+  // the calls that still wait for peers.
   const forceClose = new AbortController();
   onAbort(
     stop.signal,

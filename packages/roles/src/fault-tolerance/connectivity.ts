@@ -4,29 +4,31 @@
 import type { BrokenLink } from '../node-state/broken-links.js';
 
 export class Connectivity {
-  readonly #links: readonly BrokenLink[];
-  readonly #cut = new Map<number, Set<number>>();
+  readonly #brokenLinks: readonly BrokenLink[];
+  /** For each node, the peers to or from which its link is broken. */
+  readonly #cutPeers = new Map<number, Set<number>>();
 
   constructor(links: readonly BrokenLink[]) {
-    this.#links = links.filter(({ port }) => port === 'grpc');
-    for (const { fromNodeId: from, toNodeId: to } of this.#links) {
-      this.#cut.set(from, (this.#cut.get(from) ?? new Set<number>()).add(to));
-      this.#cut.set(to, (this.#cut.get(to) ?? new Set<number>()).add(from));
+    this.#brokenLinks = links.filter(({ port }) => port === 'grpc');
+    for (const { fromNodeId: from, toNodeId: to } of this.#brokenLinks) {
+      this.#cutPeers.set(from, (this.#cutPeers.get(from) ?? new Set<number>()).add(to));
+      this.#cutPeers.set(to, (this.#cutPeers.get(to) ?? new Set<number>()).add(from));
     }
   }
 
   /** Whether `client` can call `server`. Only that direction matters here. */
   connects(client: number, server: number): boolean {
-    return !this.#links.some(({ fromNodeId, toNodeId }) => fromNodeId === client && toNodeId === server);
+    return !this.#brokenLinks.some(({ fromNodeId, toNodeId }) => fromNodeId === client && toNodeId === server);
   }
 
+  /** Returns the nodes to or from which the link of `node` is broken. */
   cutFrom(node: number): number[] {
-    return [...(this.#cut.get(node) ?? [])];
+    return [...(this.#cutPeers.get(node) ?? [])];
   }
 
   /** Returns those of `nodes` that `node` reaches, which includes itself. */
   reachedBy(node: number, nodes: readonly number[]): readonly number[] {
-    const cut = this.#cut.get(node);
+    const cut = this.#cutPeers.get(node);
     return cut ? nodes.filter((other) => !cut.has(other)) : nodes;
   }
 

@@ -28,7 +28,7 @@ export interface Obstacle {
 export function checkStop(topology: ClusterTopology, node: number): Obstacle | undefined {
   if (topology.nodes.every(({ id }) => id === node)) return undefined;
   const obstacle = checkDeparture(topology, node, 'stop');
-  const segments = segmentsBeingReplicated(dependingOn(topology, node).journal);
+  const segments = segmentsBeingReplicated(componentsInvolving(topology, node).journal);
   if (obstacle || segments === 0) return obstacle;
   const reason = `The replicas of ${countOf(segments, 'segment')} are still being copied.`;
   return { needs: 'time', reason, advice: ['See `journal nodes`.', ...repairAdvice(topology)].join(' ') };
@@ -43,6 +43,7 @@ export function checkDecommission(topology: ClusterTopology, node: number): Obst
   const others = servingNodes({
     disks: disks.filter((disk) => disk.replica.node !== node && disk.standing === 'live'),
   });
+  // Draining moves the other replicas away, so only those that cannot move, or have too few nodes to go to, matter.
   const sets = journal.sets.filter(({ isMovable, replicationFactor }) => !isMovable || others < replicationFactor);
   const obstacle = checkNodeRemoval({ ...topology, journal: { ...journal, disks, sets } }, node);
   return obstacle?.needs === 'time' ? undefined : obstacle;
@@ -62,7 +63,7 @@ export function checkNodeRemoval(topology: ClusterTopology, node: number): Obsta
  * that is meant to repair it.
  */
 function checkDeparture(topology: ClusterTopology, node: number, kind: Departure['kind']): Obstacle | undefined {
-  const own = dependingOn(topology, node);
+  const own = componentsInvolving(topology, node);
   const isOnline = topology.nodes.some((one) => one.id === node && one.isOnline);
   // The cluster already runs without an offline node. Only its data can still be lost.
   const matters = (outage: Outage) => isOnline || outage.component !== 'messages' || outage.unreadable.length > 0;
@@ -75,9 +76,14 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
     const advice = `Start ${offline.map((id) => `node ${id}`).join(' or ')} if its disk is intact, and then run \`nodes delete ${node}\`.`;
     return { needs: 'nodes', reason, advice };
   }
-  const lasting = outagesIn(caughtUp(withAllNodes(own)));
-  if (lasting.length > 0)
-    return { needs: 'reconfiguration', reason, advice: lasting.map((one) => remedyFor(one, own, node)).join(' ') };
+  // An outage that would remain even with every node back and caught up needs a change of the cluster.
+  const lastingOutages = outagesIn(caughtUp(withAllNodes(own)));
+  if (lastingOutages.length > 0)
+    return {
+      needs: 'reconfiguration',
+      reason,
+      advice: lastingOutages.map((one) => remedyFor(one, own, node)).join(' '),
+    };
   const needs = outagesIn(caughtUp(own)).length === 0 ? 'time' : 'nodes';
   return { needs, reason, advice: repairAdvice(topology).join(' ') || 'The other nodes are catching up.' };
 }
@@ -94,7 +100,7 @@ function checkSurplusReplicas({ journal: { sets, disks, targetFactor } }: Cluste
 }
 
 /** Reduces the topology to the components that the node takes part in. */
-function dependingOn(topology: ClusterTopology, node: number): ClusterTopology {
+function componentsInvolving(topology: ClusterTopology, node: number): ClusterTopology {
   const { nodes, metadata, journal, brokers, brokenLinks = [] } = topology;
   const isOnline = nodes.some((one) => one.id === node && one.isOnline);
   // Other nodes may depend on this one as the only leader or writer that they all reach.
@@ -129,31 +135,32 @@ function caughtUp(topology: ClusterTopology): ClusterTopology {
   const isOnline = (node: number) => online.includes(node);
   const canVote = (id: number) => !missingRoles.some(({ node, role }) => node === id && role === 'meta');
   const voters = metadata && [...metadata.voters, ...metadata.learners.filter(isOnline).filter(canVote)];
-  const without = (problem: (state: NodeState) => boolean) =>
+  const onlineWithout = (problem: (state: NodeState) => boolean) =>
     online.filter((node) => !nodes.some(({ id, state }) => id === node && state && problem(state)));
   // A broker that is starting or not ready recovers by itself.
-  const recovering = without((state) => state.memoryPressure === 'critical' || isCutOffStandby(state));
+  const ableToServe = onlineWithout((state) => state.memoryPressure === 'critical' || isCutOffStandby(state));
   return {
     ...topology,
     metadata: voters && {
       ...metadata,
       voters,
       learners: [],
-      healthy: without((state) => lacksWritableDisk(state, 'meta')).filter(canVote),
+      healthy: onlineWithout((state) => lacksWritableDisk(state, 'meta')).filter(canVote),
     },
     journal: afterReReplication(journal),
-    brokers: { ...brokers, healthy: brokers.all.filter((node) => recovering.includes(node)) },
+    brokers: { ...brokers, healthy: brokers.all.filter((node) => ableToServe.includes(node)) },
   };
 }
 
+/** Advises how to change the cluster so that the node can leave without this outage. */
 function remedyFor({ component }: Outage, { journal }: ClusterTopology, node: number): string {
   if (component === 'metadata') return 'Add a voting member first (`members add`).';
   if (component === 'brokers') return 'Start another broker first.';
   const factor = lowestReplicationFactor(journal);
   const others = servingNodes({ disks: journal.disks.filter(({ replica }) => replica.node !== node) });
   const draining = drainingNodes(journal);
-  const returnable = draining.filter((other) => other !== node);
-  if (returnable.length > 0 && others === 0) return returnable.map(drainAdvice).join(' ');
+  const otherDraining = draining.filter((other) => other !== node);
+  if (otherDraining.length > 0 && others === 0) return otherDraining.map(drainAdvice).join(' ');
   // A higher factor is refused unless enough nodes are in service.
   const resume = draining.includes(node) && others < 3 ? `\`journal serve ${node}\` and ` : '';
   const command = `${resume}\`${replicationFactorCommand(others <= 1 ? 2 : 3)}\``;

@@ -16,10 +16,16 @@ const CACHE_MS_MIN = 1_000;
 const CACHE_MS_MAX = 60_000;
 /** A large cluster is read less often. */
 const CACHE_MS_PER_SEGMENT = 2;
-/** While a node stays down, the topology is read at an interval that grows with the cluster; otherwise at the maximum. */
+/**
+ * The interval of background reads while nothing changes. If a node is down, it grows with the number of segments.
+ * Otherwise it is STEADY_MS_MAX.
+ */
 const STEADY_MS_PER_SEGMENT = 20;
 const STEADY_MS_MAX = 600_000;
-/** After a change, every update reads the topology for this long if shards may be failing over, or being created. */
+/**
+ * For this long after a change, every update() reads the topology if a node is down or no shard exists yet, because
+ * shards may be failing over or being created.
+ */
 const SETTLE_MS = 20_000;
 
 export interface FaultToleranceReport extends FaultTolerance {
@@ -31,26 +37,30 @@ export interface FaultToleranceReport extends FaultTolerance {
 
 interface MonitorDeps {
   readonly clock: Clock;
+  /** The executable in recommended commands. */
   readonly program: string;
   readonly peers: Pick<PeerMonitor, 'observation' | 'refresh' | 'unreachable'>;
-  /** The absent nodes that respond with another secret or certificate. */
+  /** The unregistered nodes that respond, but with another secret or certificate. */
   readonly mismatched?: () => readonly number[];
   readonly read: () => Promise<ClusterTopology>;
-  /** Whether this node is a member, and knows that the metadata has no leader. */
+  /** Whether this node is a member of the metadata, and knows that it has no leader. */
   readonly isLeaderless: () => boolean;
 }
 
 export class FaultToleranceMonitor {
   readonly #deps: MonitorDeps;
+  /** The last successful read. */
   #last: { readonly topology: ClusterTopology; readonly measuredAt: string } | undefined;
-  /** The result for `#last` and an observation. */
-  #derived: { readonly observation: Observation; readonly tolerance: FaultTolerance } | undefined;
+  /** The tolerance that was computed from `#last` and these reports of the nodes. */
+  #cachedTolerance: { readonly observation: Observation; readonly tolerance: FaultTolerance } | undefined;
   #reading: Promise<void> | undefined;
-  #hasFailed = false;
+  #hasReadFailed = false;
   #steadyIntervalMs = CACHE_MS_MAX;
   #readAtMs = Number.NEGATIVE_INFINITY;
+  /** Until this time, the topology is not read again. */
   #freshUntilMs = Number.NEGATIVE_INFINITY;
-  #lastChange = { state: '', sinceMs: 0 };
+  /** A text that changes whenever the state of a node does, and the time of its last change. */
+  #lastChange = { fingerprint: '', sinceMs: 0 };
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps;
@@ -63,7 +73,7 @@ export class FaultToleranceMonitor {
 
   /** Whether the metadata is available, as far as this node knows. */
   get hasMetadata(): boolean {
-    return !this.#hasFailed && !this.#deps.isLeaderless();
+    return !this.#hasReadFailed && !this.#deps.isLeaderless();
   }
 
   /** Describes the stored messages that were unreadable at the last read. A full disk has its own health check. */
@@ -82,28 +92,31 @@ export class FaultToleranceMonitor {
     if (this.#last === undefined) return undefined;
     const { topology, measuredAt } = this.#last;
     const observation = { ...peers.observation, mismatched: this.#deps.mismatched?.() ?? [] };
-    if (!this.#derived || !isDeepStrictEqual(this.#derived.observation, observation))
-      this.#derived = { observation, tolerance: faultToleranceOf(withObservation(topology, observation), program) };
-    const report = { ...this.#derived.tolerance, measuredAt, stale: isLate };
+    if (!this.#cachedTolerance || !isDeepStrictEqual(this.#cachedTolerance.observation, observation))
+      this.#cachedTolerance = {
+        observation,
+        tolerance: faultToleranceOf(withObservation(topology, observation), program),
+      };
+    const report = { ...this.#cachedTolerance.tolerance, measuredAt, stale: isLate };
     return this.hasMetadata ? report : withoutMetadata(report);
   }
 
-  /** Keeps `unavailableMessages` current. To be called after a change of the table, and every few seconds. */
+  /** Keeps `unavailableMessages` current. To be called after a change of the node table, and every few seconds. */
   update(rows: readonly NodeRow[]): void {
     const { clock, peers } = this.#deps;
     const nowMs = clock.now();
     const { states } = peers.observation;
     const failedDisks = (id: number) => states.get(id)?.disks.filter(({ status }) => status === 'failed').length ?? 0;
-    const state = `${rows.map((row) => [row.id, row.state, row.roles, row.journalMode, failedDisks(row.id)])} ${peers.unreachable}`;
-    if (state !== this.#lastChange.state) {
-      this.#lastChange = { state, sinceMs: nowMs };
+    const fingerprint = `${rows.map((row) => [row.id, row.state, row.roles, row.journalMode, failedDisks(row.id)])} ${peers.unreachable}`;
+    if (fingerprint !== this.#lastChange.fingerprint) {
+      this.#lastChange = { fingerprint, sinceMs: nowMs };
       this.#freshUntilMs = nowMs;
     }
     const { disks = [], sets = [] } = this.#last?.topology.journal ?? {};
-    const isDown = peers.unreachable.length > 0 || disks.some(({ standing }) => standing !== 'live');
-    const isSettled = this.#readAtMs - this.#lastChange.sinceMs >= (isDown || sets.length === 0 ? SETTLE_MS : 0);
-    const isSteady = isSettled && !this.#hasFailed && !this.unavailableMessages;
-    const intervalMs = isDown ? this.#steadyIntervalMs : STEADY_MS_MAX;
+    const isAnyNodeDown = peers.unreachable.length > 0 || disks.some(({ standing }) => standing !== 'live');
+    const isSettled = this.#readAtMs - this.#lastChange.sinceMs >= (isAnyNodeDown || sets.length === 0 ? SETTLE_MS : 0);
+    const isSteady = isSettled && !this.#hasReadFailed && !this.unavailableMessages;
+    const intervalMs = isAnyNodeDown ? this.#steadyIntervalMs : STEADY_MS_MAX;
     if (!isSteady || nowMs - this.#readAtMs >= intervalMs) void this.#refresh();
   }
 
@@ -119,11 +132,11 @@ export class FaultToleranceMonitor {
     const { clock, read } = this.#deps;
     this.#readAtMs = clock.now();
     const topology = await read().catch(() => undefined); // the metadata has its own health check
-    this.#hasFailed = topology === undefined;
+    this.#hasReadFailed = topology === undefined;
     if (topology === undefined) return;
     const measuredAt = new Date(clock.wallTime()).toISOString();
     this.#last = { topology, measuredAt };
-    this.#derived = undefined;
+    this.#cachedTolerance = undefined;
     const segments = topology.journal.sets.reduce((sum, set) => sum + set.segments, 0);
     this.#steadyIntervalMs = Math.min(Math.max(segments * STEADY_MS_PER_SEGMENT, CACHE_MS_MAX), STEADY_MS_MAX);
     this.#freshUntilMs = clock.now() + Math.min(CACHE_MS_MIN + segments * CACHE_MS_PER_SEGMENT, CACHE_MS_MAX);

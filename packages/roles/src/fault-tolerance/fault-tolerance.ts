@@ -38,7 +38,7 @@ interface Recommendation {
 /** If more combinations of failures would have to be tried, the tolerance is a lower bound. */
 const COMBINATIONS_MAX = 250;
 
-const LIMITS = { metadata: 'metadata voters', messages: 'message replicas', brokers: 'brokers' } as const;
+const COMPONENT_LABELS = { metadata: 'metadata voters', messages: 'message replicas', brokers: 'brokers' } as const;
 
 export const replicationFactorCommand = (factor: number): string => `journal set-replication-factor ${factor}`;
 
@@ -59,7 +59,7 @@ export function faultToleranceOf(topology: ClusterTopology, program = 'robust-se
     .map(({ name }) => name);
   const failures = tolerated === 0 ? 'no node failure' : countOf(tolerated, 'node failure');
   const limits = limitedBy
-    .map((name) => LIMITS[name])
+    .map((name) => COMPONENT_LABELS[name])
     .join(', ')
     .replace(/, ([^,]+)$/, ' and $1');
   return {
@@ -84,17 +84,20 @@ interface Assessment {
   readonly message: string;
 }
 
-/** With broken links, no order of failures is known to be the worst, so this tries the combinations. */
+/**
+ * Lowers an assessment that assumes working links. With broken links, no order of failures is known to be the worst, so
+ * this tries every combination of one node, then of two, and so on.
+ */
 function withBrokenLinks(intact: Assessment, topology: ClusterTopology): Assessment {
   const { name, message } = intact;
   if (!topology.brokenLinks?.some(({ port }) => port === 'grpc')) return intact;
   const online = topology.nodes.filter(({ isOnline }) => isOnline).map(({ id }) => id);
   const relevant = name === 'messages' ? topology : { ...topology, journal: { ...topology.journal, sets: [] } };
-  const isFatal = (nodes: number[]) =>
+  const causesOutage = (nodes: number[]) =>
     outagesWithout(relevant, { nodes, kind: 'failure' }).some(({ component }) => component === name);
   let failures: number[][] = [[]];
   for (let count = 0; count <= intact.tolerated; count++) {
-    if (failures.length > COMBINATIONS_MAX || failures.some(isFatal))
+    if (failures.length > COMBINATIONS_MAX || failures.some(causesOutage))
       return { name, tolerated: count - 1, message: `${message} Broken links lower the tolerance.` };
     failures = failures.flatMap((nodes) =>
       online.filter((id) => nodes.every((one) => one < id)).map((id) => [...nodes, id]),
@@ -103,7 +106,7 @@ function withBrokenLinks(intact: Assessment, topology: ClusterTopology): Assessm
   return intact;
 }
 
-/** Assumes that all links work. */
+/** Assesses each component, assuming that all links work. */
 function componentsOf(topology: ClusterTopology): Assessment[] {
   const { metadata, journal, brokers } = topology;
   const found: Assessment[] = [];
@@ -163,6 +166,7 @@ function zonesOf(topology: ClusterTopology): FaultTolerance['zones'] {
 }
 
 function recommendationsFor(topology: ClusterTopology, components: readonly ComponentTolerance[]): Recommendation[] {
+  // The tolerated failures of each component; undefined if the cluster does not have it.
   const [metadata, messages, brokers] = COMPONENTS.map(
     (wanted) => components.find(({ name }) => name === wanted)?.toleratedNodeFailures,
   );
@@ -182,6 +186,7 @@ function recommendationsFor(topology: ClusterTopology, components: readonly Comp
 
 function replicationAdvice({ metadata, journal }: ClusterTopology): Recommendation[] {
   const voters = metadata?.voters.length ?? 1;
+  // The replication factor that tolerates as many failures as the metadata does.
   const wanted = 2 * (voters - quorumOf(voters)) + 1;
   const factor = lowestReplicationFactor(journal) ?? wanted;
   // Draining nodes count, because they get their own advice.

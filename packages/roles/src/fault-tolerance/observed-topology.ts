@@ -54,12 +54,12 @@ export function repairAdvice({
   missingRoles = [],
   mismatched = [],
 }: ClusterTopology): string[] {
-  const where = (matches: (node: (typeof nodes)[number]) => boolean | undefined) =>
+  const idsWhere = (matches: (node: (typeof nodes)[number]) => boolean | undefined) =>
     nodes.filter(matches).map(({ id }) => id);
   const isCutOff = (id: number) => brokenLinks.some(({ fromNodeId, toNodeId }) => fromNodeId === id || toNodeId === id);
-  const offline = where(({ id, isOnline }) => !isOnline && !isCutOff(id) && !mismatched.includes(id));
-  const lowOnMemory = where(({ state }) => state?.memoryPressure === 'critical');
-  const unwritable = where(
+  const offline = idsWhere(({ id, isOnline }) => !isOnline && !isCutOff(id) && !mismatched.includes(id));
+  const lowOnMemory = idsWhere(({ state }) => state?.memoryPressure === 'critical');
+  const unwritable = idsWhere(
     ({ id, state }) =>
       journal.disks.some(({ replica, full }) => replica.node === id && full) ||
       state?.disks.some(({ status }) => status !== 'writable'),

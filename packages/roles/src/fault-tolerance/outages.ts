@@ -18,11 +18,11 @@ export interface ClusterTopology {
   /** Absent with an external etcd. */
   readonly metadata?: (Members & { readonly healthy: readonly number[] }) | undefined;
   readonly journal: ReplicaLayout;
-  /** A standby is healthy, because it takes over. */
+  /** Node ids. A standby counts as healthy, because it would take over. */
   readonly brokers: { readonly all: readonly number[]; readonly healthy: readonly number[] };
   readonly brokenLinks?: readonly BrokenLink[];
   readonly missingRoles?: readonly MissingRole[];
-  /** The absent nodes that respond with another secret or certificate. */
+  /** The unregistered nodes that respond, but with another secret or certificate. */
   readonly mismatched?: readonly number[];
 }
 
@@ -32,6 +32,7 @@ export interface Members {
   readonly learners: readonly number[];
 }
 
+/** `voters` and `healthy` are numbers of voters. `unreadable` and `unwritable` list shards. */
 export type Outage =
   | { readonly component: 'metadata'; readonly voters: number; readonly healthy: number }
   | { readonly component: 'messages'; readonly unreadable: readonly string[]; readonly unwritable: readonly string[] }
@@ -56,9 +57,10 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
     brokenLinks.filter(({ fromNodeId, toNodeId }) => stays(fromNodeId) && stays(toNodeId)),
   );
   // A node that leaves gracefully can hand its shards over only through working links.
-  const handover = kind === 'failure' ? network : new Connectivity(brokenLinks);
+  const handoverNetwork = kind === 'failure' ? network : new Connectivity(brokenLinks);
   const outages: (Outage | undefined)[] = [];
-  let outcomes: number[][] = [[]];
+  // For each possible leader, the nodes that would be cut off from the metadata.
+  let isolatedSets: number[][] = [[]];
   if (metadata) {
     // One of an even number of voters becomes a learner when it stops, which lowers the quorum.
     const isDemoted = kind === 'stop' && departure.nodes.length === 1 && metadata.voters.length % 2 === 0;
@@ -72,24 +74,26 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
     if (current.length === 0 && healthy < quorum)
       outages.push({ component: 'metadata', voters: voters.length, healthy });
     else
-      outcomes = distinct(
+      isolatedSets = distinct(
         (current.length > 0 ? current : electable).map((leader) =>
           isolatedUnder(leader, metadata, network, candidates),
         ),
       );
   }
-  for (const isolated of outcomes) {
+  for (const isolated of isolatedSets) {
     const layout = journal && withoutNodes(journal, isolated);
-    const storing = nodesOf(layout?.disks.filter(({ standing }) => standing === 'live') ?? []).filter(stays);
-    const writers = layout ? possibleWriters(layout, storing, network) : [];
-    const views = distinct(writers.map((writer) => handover.cutFrom(writer)));
-    for (const unreachable of views)
+    const journalNodes = nodesOf(layout?.disks.filter(({ standing }) => standing === 'live') ?? []).filter(stays);
+    const writers = layout ? possibleWriters(layout, journalNodes, network) : [];
+    // For each possible writer of the shards, the nodes that it cannot reach.
+    const unreachableSets = distinct(writers.map((writer) => handoverNetwork.cutFrom(writer)));
+    for (const unreachable of unreachableSets)
       outages.push(layout && messageOutage(withoutNodes(layout, unreachable), departure));
     // A broker that reaches most journal nodes makes the shards move to them.
     const reachesShards = (node: number) => {
       const reached = network.reachedBy(node, writers).length;
       return (
-        reached === writers.length || (reached > 0 && network.reachedBy(node, storing).length > storing.length / 2)
+        reached === writers.length ||
+        (reached > 0 && network.reachedBy(node, journalNodes).length > journalNodes.length / 2)
       );
     };
     const serves = (node: number) => stays(node) && !isolated.includes(node) && reachesShards(node);
@@ -115,13 +119,13 @@ function isolatedUnder(
     .filter((node) => isMember(node) || following.every((voter) => !network.connects(node, voter)));
 }
 
-/** The journal moves its shards to the nodes with the fewest broken links. */
-function possibleWriters({ disks }: ReplicaLayout, storing: readonly number[], network: Connectivity): number[] {
+/** Returns the nodes that could write the shards. The journal moves them to the nodes with the fewest broken links. */
+function possibleWriters({ disks }: ReplicaLayout, journalNodes: readonly number[], network: Connectivity): number[] {
   const usable = nodesOf(disks.filter(({ mode, full }) => mode === 'serves' && !full)).filter((node) =>
-    storing.includes(node),
+    journalNodes.includes(node),
   );
-  const candidates = usable.length > 0 ? usable : storing;
-  const reached = candidates.map((node) => network.reachedBy(node, storing).length);
+  const candidates = usable.length > 0 ? usable : journalNodes;
+  const reached = candidates.map((node) => network.reachedBy(node, journalNodes).length);
   const most = Math.max(...reached);
   return candidates.filter((_, at) => reached[at] === most);
 }
@@ -133,10 +137,11 @@ function messageOutage(journal: ReplicaLayout, departure: Departure): Outage | u
   return shards.unreadable.length + shards.unwritable.length > 0 ? { component: 'messages', ...shards } : undefined;
 }
 
+/** Returns the layout with the disks of these nodes marked as down. */
 function withoutNodes(journal: ReplicaLayout, nodes: readonly number[]): ReplicaLayout {
   if (nodes.length === 0) return journal;
-  // Clear `leftAlone`, because these nodes may still be live in the metadata, and a peer continues alone only if they
-  // are not.
+  // Clear `leftAlone`, the policy of continuing without the only peer. It applies only if the metadata shows the peer
+  // as down, and a node that is merely cut off may still be live there.
   const disks = journal.disks.map((disk) =>
     nodes.includes(disk.replica.node) ? { ...disk, standing: 'gone' as const, leftAlone: undefined } : disk,
   );

@@ -19,25 +19,27 @@ export async function readTopology(
   const rowOf = new Map(rows.map((row) => [row.id, row]));
   const memberIds = members && [...members.voters, ...members.learners];
   const online = activeIds(rows);
-  // A removed member does not return.
-  const returning = rows.filter(
+  // The nodes that run or are expected back. A node that was removed from the metadata's members does not return.
+  const expectedRows = rows.filter(
     ({ id, state, roles }) => state !== 'stopped' && (!roles?.includes('meta') || (memberIds?.includes(id) ?? true)),
   );
   // A standalone journal has no liveness record, and no replicated shards. Other nodes may have joined since its start.
   const isStandalone = (node: number) =>
     !layout.disks.some(({ replica, standing }) => replica.node === node && standing === 'live') &&
     !layout.sets.some((set) => set.isMovable && set.replicas.some((replica) => replica.node === node));
-  const journals = runningIds(rows, 'journal');
+  const runningJournalIds = runningIds(rows, 'journal');
   const disks = layout.disks.map((disk) => {
     const { node } = disk.replica;
-    const isLive = journals.includes(node) && (disk.standing === 'live' || isStandalone(node));
+    const isLive = runningJournalIds.includes(node) && (disk.standing === 'live' || isStandalone(node));
     return { ...disk, standing: isLive ? ('live' as const) : ('gone' as const) };
   });
-  const storing = disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node);
-  const ids = [...new Set([...online, ...returning.map(({ id }) => id), ...storing, ...(memberIds ?? [])])];
+  const servingJournalIds = disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node);
+  const ids = [
+    ...new Set([...online, ...expectedRows.map(({ id }) => id), ...servingJournalIds, ...(memberIds ?? [])]),
+  ];
   ids.sort((one, other) => one - other);
   // The roles of a stopped node may be unknown, but most journal nodes are brokers too.
-  const brokers = ids.filter((id) => rowOf.get(id)?.roles?.includes('broker') ?? storing.includes(id));
+  const brokers = ids.filter((id) => rowOf.get(id)?.roles?.includes('broker') ?? servingJournalIds.includes(id));
   const zoneOf = (id: number) =>
     (rowOf.get(id)?.registration ?? disks.find(({ replica }) => replica.node === id))?.zone ?? rowOf.get(id)?.lastZone;
   return {

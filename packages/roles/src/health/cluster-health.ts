@@ -1,4 +1,5 @@
-// Reports failed nodes, missing roles, broken links and lost redundancy. Every node derives the same report, whatever its roles.
+// Reports failed nodes, missing roles, broken links and lost redundancy. Every node derives the same report, whatever
+// its roles.
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -47,17 +48,17 @@ interface ClusterHealthDeps {
   readonly brokenLinks?: () => readonly BrokenLink[];
   /** The last known state of each node. */
   readonly states?: () => Observation['states'];
-  /** Those of `absent` that responded to the last probe, with another secret or certificate. */
+  /** The unregistered nodes that responded to the last probe, but with another secret or certificate. */
   readonly mismatched?: () => readonly number[];
 }
 
 export class ClusterHealth {
   readonly #deps: ClusterHealthDeps;
-  /** Undefined until the table is loaded. */
+  /** The node table; undefined until it is loaded. */
   #rows: readonly NodeRow[] | undefined;
   #reducedSinceMs: number | undefined;
-  #lost: Redundancy | undefined;
-  #logged = '';
+  #lostRedundancy: Redundancy | undefined;
+  #loggedProblem = '';
 
   constructor(deps: ClusterHealthDeps) {
     this.#deps = deps;
@@ -69,7 +70,7 @@ export class ClusterHealth {
     if (members === undefined) return undefined;
     const active = this.#rows && runningIds(this.#rows, 'meta');
     const offline = [...members.voters, ...members.learners].filter((node) => active?.includes(node) === false);
-    const stalled = this.#stalled('meta');
+    const stalled = this.#nodesWithStalledDisk('meta');
     return { ...members, offline, ...(stalled.length > 0 && { stalled }) };
   }
 
@@ -101,7 +102,7 @@ export class ClusterHealth {
     ];
   }
 
-  /** The count that the journal node which audits the replicas has stored in its row of the node table. */
+  /** One journal node counts these segments, and publishes the count in its row of the node table. */
   get underReplicatedSegments(): number {
     const active = this.#rows?.filter(({ state }) => state === 'active') ?? [];
     return Math.max(0, ...active.map(({ expectation }) => expectation?.underReplicated ?? 0));
@@ -109,7 +110,7 @@ export class ClusterHealth {
 
   /** Undefined while the cluster has its full redundancy. */
   get lostRedundancy(): Redundancy | undefined {
-    return this.#lost;
+    return this.#lostRedundancy;
   }
 
   update(rows: readonly NodeRow[]): void {
@@ -122,13 +123,16 @@ export class ClusterHealth {
     this.#reducedSinceMs = isReduced ? (this.#reducedSinceMs ?? clock.now()) : undefined;
     const isLasting = clock.now() - (this.#reducedSinceMs ?? clock.now()) >= GRACE_MS;
     const isLost = isReduced && (isLasting || unreachableNodes(rows).length > 0);
-    this.#lost = isLost ? { metadata, underReplicatedSegments, unavailableMessages } : undefined;
+    this.#lostRedundancy = isLost ? { metadata, underReplicatedSegments, unavailableMessages } : undefined;
     const problem = this.#describe();
     // Ignore the exact count, so that the progress of a repair is not logged as a new problem.
-    const uncounted = this.#lost && { ...this.#lost, underReplicatedSegments: Math.min(1, underReplicatedSegments) };
-    const state = this.#describe(uncounted) ?? '';
-    if (state === this.#logged) return;
-    this.#logged = state;
+    const withoutExactCount = this.#lostRedundancy && {
+      ...this.#lostRedundancy,
+      underReplicatedSegments: Math.min(1, underReplicatedSegments),
+    };
+    const state = this.#describe(withoutExactCount) ?? '';
+    if (state === this.#loggedProblem) return;
+    this.#loggedProblem = state;
     if (problem === undefined) log.info('no node is unreachable, and the cluster has its full redundancy');
     else log.warn(problem);
   }
@@ -147,7 +151,7 @@ export class ClusterHealth {
     return this.#describe({ metadata, underReplicatedSegments, unavailableMessages }, brokenLinks, unresponsive);
   }
 
-  #stalled(role?: 'meta'): number[] {
+  #nodesWithStalledDisk(role?: 'meta'): number[] {
     return [...(this.#deps.states?.() ?? [])]
       .filter(([, { disks }]) => disks.some((disk) => disk.isStalled && disk.role === (role ?? disk.role)))
       .map(([node]) => node)
@@ -155,7 +159,7 @@ export class ClusterHealth {
   }
 
   #describe(
-    redundancy = this.#lost,
+    redundancy = this.#lostRedundancy,
     links = this.#deps.brokenLinks?.() ?? [],
     unresponsive: readonly number[] = [],
   ): string | undefined {
@@ -165,14 +169,14 @@ export class ClusterHealth {
     const failed = [...new Set([...unreachableNodes(this.#rows ?? []).map(({ node }) => node), ...unresponsive])];
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node) && isUnexplained(node));
-    const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#stalled() : []; // a single node has its own checks
+    const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#nodesWithStalledDisk() : []; // a single node has its own checks
     const slowLinks = describeSlowLinks(this.#deps.states?.() ?? new Map());
     const findings = [
       stalled.length > 0 && `a disk is stalled on ${listOf(stalled)}`,
       describeLinks(links),
       slowLinks,
-      are(failed, 'unreachable'),
-      are(stopped, 'offline'),
+      describeNodesAs(failed, 'unreachable'),
+      describeNodesAs(stopped, 'offline'),
       ...misconfigurations.map(({ finding }) => finding),
       unavailableMessages,
       metadata && voters.length > 0 && describeQuorum(metadata.voters.length - voters.length, metadata.voters.length),
@@ -190,17 +194,17 @@ export class ClusterHealth {
   }
 }
 
-const are = (nodes: readonly number[], state: string): string =>
+const describeNodesAs = (nodes: readonly number[], state: string): string =>
   nodes.length === 0 ? '' : `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
 const missingAdvice = (count: number): string => `Start or replace the missing node${count === 1 ? '' : 's'}`;
 
-/** Shortens the detail of the check for a view that has already named these nodes and their remedy. */
+/** Removes what the check's `detail` says about these unreachable nodes, for a view that has already listed them. */
 export function withoutUnreachable(detail: string, nodes: readonly number[]): string {
-  const said = [are(nodes, 'unreachable'), missingAdvice(nodes.length)];
+  const alreadyShown = [describeNodesAs(nodes, 'unreachable'), missingAdvice(nodes.length)];
   const shorten = (sentence: string) =>
     sentence
       .split('; ')
-      .filter((part) => !said.includes(part))
+      .filter((part) => !alreadyShown.includes(part))
       .join('; ');
   return detail.split('. ').map(shorten).filter(Boolean).join('. ');
 }

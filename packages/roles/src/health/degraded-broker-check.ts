@@ -11,8 +11,8 @@ export const IMPAIRING_CHECKS = ['storage', 'shards'] as const;
 const CACHE_MS = 1_000;
 
 /**
- * Returns a function that is cheap to call often. It returns a cached result, and refreshes the cache in the background
- * at most once a second.
+ * Returns a function that tells whether one of IMPAIRING_CHECKS fails. It is cheap to call often: it returns a cached
+ * result, and refreshes the cache in the background at most once a second.
  */
 export function impairmentOf({
   health,

@@ -5,10 +5,12 @@ import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Disk, type DiskFile, PendingWrites } from '@robustmq/wal';
 
+/** A disk is stalled if a write has been pending for this long. */
 const STALL_MS = 5_000;
 /**
- * A disk is slow if all its syncs have taken `syncMs` for `forMs`. The event loop must have waited for `idleMs` of each,
- * because a busy process also sees completions late.
+ * A disk is slow if, for a period of `forMs`, each sync has taken at least `syncMs`. The event loop must have been idle
+ * for `idleMs` during each, because a busy process also sees completions late. The finding expires `expiryMs` after the
+ * last slow sync.
  */
 const SLOW = { syncMs: 1_000, idleMs: 500, forMs: 2_000, expiryMs: 30_000 } as const;
 
@@ -24,7 +26,8 @@ class DirectoryTimes {
   readonly directory: string;
   readonly writes: PendingWrites;
   readonly #deps: MonitorDeps;
-  #slow: { readonly sinceMs: number; readonly atMs: number; readonly tookMs: number } | undefined;
+  /** The current run of slow syncs: when the first and the last one ended, and how long the last one took. */
+  #slowSyncs: { readonly sinceMs: number; readonly atMs: number; readonly tookMs: number } | undefined;
 
   constructor(directory: string, deps: MonitorDeps) {
     this.directory = directory;
@@ -36,7 +39,7 @@ class DirectoryTimes {
     const disk = `the disk of ${this.directory}`;
     if (this.writes.isStalled)
       return `${disk} is stalled: a write has been pending for ${Math.round(this.writes.pendingMs / 1000)} s`;
-    const slow = this.#slow;
+    const slow = this.#slowSyncs;
     if (!slow || slow.atMs - slow.sinceMs < SLOW.forMs || this.#deps.clock.now() - slow.atMs > SLOW.expiryMs)
       return undefined;
     return `${disk} is slow: a sync takes ${(slow.tookMs / 1000).toFixed(1)} s`;
@@ -52,7 +55,7 @@ class DirectoryTimes {
       const atMs = clock.now();
       const tookMs = atMs - write.startedMs;
       const isSlow = tookMs >= SLOW.syncMs && idleMs() - idleBeforeMs >= SLOW.idleMs;
-      this.#slow = isSlow ? { sinceMs: this.#slow?.sinceMs ?? atMs, atMs, tookMs } : undefined;
+      this.#slowSyncs = isSlow ? { sinceMs: this.#slowSyncs?.sinceMs ?? atMs, atMs, tookMs } : undefined;
     };
     operation.then(end, end);
     return operation;
@@ -62,7 +65,7 @@ class DirectoryTimes {
 export class DiskMonitor {
   /** The given disk, with its writes timed. */
   readonly disk: Disk;
-  /** Innermost first. */
+  /** Longest path first, so that a file is attributed to the innermost directory that contains it. */
   readonly #directories: readonly DirectoryTimes[];
 
   constructor(disk: Disk, directories: readonly string[], deps: MonitorDeps) {

@@ -5,7 +5,7 @@ import type { HealthReport } from '@robustmq/node-runtime';
 export const NOT_STARTED = 'not started yet';
 
 /** Lists causes before consequences. For example, if the metadata fails, the registration and the shards fail too. */
-const ORDER = ['disk', 'dns', 'metadata', 'storage', 'shards'];
+const CHECK_ORDER = ['disk', 'dns', 'metadata', 'storage', 'shards'];
 
 /** Omits the check of the whole cluster, for a view that lists failed nodes itself. */
 export function ownChecks({ checks }: Pick<HealthReport, 'checks'>): Pick<HealthReport, 'checks'> {
@@ -15,7 +15,7 @@ export function ownChecks({ checks }: Pick<HealthReport, 'checks'>): Pick<Health
 
 /** Returns the messages of failing checks, then those of degraded checks. Each message gives a cause and a remedy. */
 export function healthProblems({ checks }: Pick<HealthReport, 'checks'>): string[] {
-  const rank = (name: string) => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length);
+  const rank = (name: string) => (CHECK_ORDER.includes(name) ? CHECK_ORDER.indexOf(name) : CHECK_ORDER.length);
   const results = Object.entries(checks)
     .sort(([one], [other]) => rank(one) - rank(other))
     .map(([, result]) => result);

@@ -19,11 +19,11 @@ export function checkJournal({
   });
   const text = troubles.map((trouble) => trouble.text).join('; ');
   if (troubles.length === disks.length || troubles.some(({ shards }) => shards > 0)) {
-    const passes = troubles.every(({ status }) => status.kind === 'read-only');
-    const advice = passes
+    const isOnlyReadOnly = troubles.every(({ status }) => status.kind === 'read-only');
+    const advice = isOnlyReadOnly
       ? 'Check the disk (dmesg) or the volume'
       : 'Check or replace the disk, then restart this node';
-    return { ok: false, reason: withAdvice(text, advice), ...(passes ? { serves: 'reads' } : {}) };
+    return { ok: false, reason: withAdvice(text, advice), ...(isOnlyReadOnly ? { serves: 'reads' } : {}) };
   }
   if (text !== '') return { ok: true, detail: `${text}; its shards have moved to other disks` };
   // Lost messages do not make the node unready, because it still serves everything else.

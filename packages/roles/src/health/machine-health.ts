@@ -4,7 +4,7 @@ import type { CheckResult } from '@robustmq/node-runtime';
 import type { LookupProblem } from '@robustmq/stdx/address-cache';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
-/** Names one host, because a failing name server affects all of them. */
+/** Reports slow or failing DNS lookups. It names only one host, because a failing name server affects all of them. */
 export function checkLookups([first, ...others]: readonly LookupProblem[]): CheckResult {
   if (first === undefined) return { ok: true };
   const what =

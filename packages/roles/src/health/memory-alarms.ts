@@ -19,14 +19,15 @@ interface MemoryAlarmsDeps {
   readonly log: Pick<Logger, 'warn' | 'info'>;
   readonly health: Pick<Health, 'part'>;
   readonly localPressure: () => MemoryPressure;
-  /** Whether sessions are still being loaded or adopted. An earlier alarm of this node lasts until then. */
+  /** Whether sessions are still being loaded or adopted. This node's stored alarm is not deleted meanwhile. */
   readonly isLoading: () => boolean;
 }
 
 export class MemoryAlarms {
   readonly #deps: MemoryAlarmsDeps;
   /** The nodes that have a stored alarm. */
-  #nodes: readonly number[] = [];
+  #alarmedNodes: readonly number[] = [];
+  /** The registration of the health check `memory`, which exists only under pressure. */
   #check: ReturnType<Health['part']> | undefined;
 
   constructor(deps: MemoryAlarmsDeps) {
@@ -36,12 +37,12 @@ export class MemoryAlarms {
   /** The pressure that applies to this node's broker. */
   readonly pressure = (): MemoryPressure => {
     const local = this.#deps.localPressure();
-    return local === 'normal' && this.#nodes.length > 0 ? 'high' : local;
+    return local === 'normal' && this.#alarmedNodes.length > 0 ? 'high' : local;
   };
 
   /** Reads the stored alarms from the node table, and logs any change of the pressure. */
   update(rows: readonly NodeRow[]): void {
-    this.#nodes = rows.flatMap(({ id, isLowOnMemory, expectation }) => (isLowOnMemory && expectation ? id : []));
+    this.#alarmedNodes = rows.flatMap(({ id, isLowOnMemory, expectation }) => (isLowOnMemory && expectation ? id : []));
     this.#report();
   }
 
@@ -50,7 +51,7 @@ export class MemoryAlarms {
     const { nodeId, meta, localPressure, isLoading } = this.#deps;
     const key = keyOf('isLowOnMemory', nodeId);
     const isLow = localPressure() !== 'normal';
-    if (isLow === this.#nodes.includes(nodeId)) return;
+    if (isLow === this.#alarmedNodes.includes(nodeId)) return;
     if (isLow) await meta.put(key, Buffer.alloc(0));
     else if (!isLoading()) await meta.delete({ key });
   }
@@ -70,7 +71,7 @@ export class MemoryAlarms {
 
   #describe(): string {
     const { nodeId, localPressure } = this.#deps;
-    const nodes = this.#nodes.length === 0 ? [nodeId] : this.#nodes;
+    const nodes = this.#alarmedNodes.length === 0 ? [nodeId] : this.#alarmedNodes;
     const who = nodes.length === 1 ? `node ${nodes[0]} is` : `nodes ${nodes.join(', ')} are`;
     const sessions = localPressure() === 'critical' ? 'sessions' : 'persistent sessions';
     return `${who} low on memory, so new ${sessions}, subscriptions, and retained and delayed messages are refused. Add memory or raise --max-old-space-size, or delete unused sessions and retained messages; see docs/reference/memory.md`;

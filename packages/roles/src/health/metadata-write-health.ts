@@ -45,7 +45,7 @@ export class MetadataWriteHealth {
   /** Returns a client whose writes are monitored. Deletions are excluded, because a full store accepts them. */
   monitored(client: MetaClient): MetaClient {
     const tracked = <Result>(write: Promise<Result>): Promise<Result> => {
-      this.#monitor.track('', write);
+      this.#monitor.track('', write); // all writes to the metadata are tracked under one key
       return write;
     };
     return {
@@ -63,8 +63,8 @@ export class MetadataWriteHealth {
   }
 
   /**
-   * Never rejects. A probe costs an fsync of the Raft log. In-process metadata reports its own disk state, so it is
-   * probed only after a failure.
+   * Never rejects. `probe` says when to send a test write, which costs an fsync of the Raft log. Metadata that runs in
+   * this process reports its own disk state, so it needs one only after a failure.
    */
   async check(probe: 'always' | 'after a failure'): Promise<CheckResult> {
     if (probe === 'always' || this.#monitor.failure !== undefined) await this.#probeIfDue();

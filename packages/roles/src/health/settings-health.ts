@@ -1,5 +1,5 @@
-// Reports the shared settings that differ between brokers, await a restart or a confirmation, or are ignored. It names no values, because
-// the health endpoint needs no login. Pure.
+// Reports on the settings that all brokers must have in common: which differ between brokers, await a restart or a
+// confirmation, or are ignored. It names no values, because the health endpoint needs no login. Pure.
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import { type Difference, describeByNode } from '../settings/compare-settings.js';
@@ -12,15 +12,18 @@ export interface SettingsReport {
   readonly failure: string | undefined;
   /** Describes the protections of other brokers' files that this broker lacks. */
   readonly missingSupplies: string | undefined;
+  /** Whether the cluster has a stored configuration (`config apply`). */
   readonly isStored: boolean;
+  /** The other brokers whose settings differ from this one's. */
   readonly differences: readonly Difference[];
   readonly hasDifferedForLong: boolean;
   /** The brokers that are down. */
   readonly offline: readonly number[];
+  /** For each node, the changed settings that take effect only when it restarts. */
   readonly restarts: readonly (readonly [node: number, settings: readonly string[]])[];
   /** The settings that this node's last reload has held back, because it was not confirmed. */
   readonly unconfirmed?: readonly string[];
-  /** The node's own values that the stored configuration overrides. */
+  /** The settings of this node that the stored configuration overrides. */
   readonly ignored: readonly string[];
 }
 
@@ -58,6 +61,6 @@ function describeDifferences({ differences, isStored, offline, restarts }: Setti
   const advice = isStored
     ? 'Give all brokers the same copies of files, and see `config history`'
     : 'Give all brokers the same settings and files, then run `reload --all`, or store them with `config apply FILE`';
-  const ofDown = down === undefined ? '' : `. If node ${down} will not return, run \`nodes delete ${down}\``;
-  return `this broker differs from ${nodes.join(', and from ')}. ${advice}${ofDown}`;
+  const removalAdvice = down === undefined ? '' : `. If node ${down} will not return, run \`nodes delete ${down}\``;
+  return `this broker differs from ${nodes.join(', and from ')}. ${advice}${removalAdvice}`;
 }

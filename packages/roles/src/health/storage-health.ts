@@ -42,7 +42,8 @@ const ADVICE: Readonly<Record<StorageType, { readonly failing: string; readonly 
   },
 };
 
-const RECENT_MS = 1_000;
+/** An append that succeeded within this time makes a probe of the journal unnecessary. */
+const RECENT_SUCCESS_MS = 1_000;
 
 export class StorageHealth {
   readonly #type: StorageType;
@@ -68,17 +69,17 @@ export class StorageHealth {
     const isExternal = storage instanceof ExternalShardStorage;
     // Probe the journal only if no append has succeeded recently. A probe calls every journal node, and proves no more
     // than an append.
-    const isIdleJournal = storage instanceof RemoteShardStorage && !this.#monitor.hasSucceededWithin(RECENT_MS);
+    const isIdleJournal = storage instanceof RemoteShardStorage && !this.#monitor.hasSucceededWithin(RECENT_SUCCESS_MS);
     const probed = isExternal || isIdleJournal ? storage.probe(PROBE_MS_MAX) : undefined;
-    const [unavailable, diagnosis] = await Promise.all([
+    const [probeError, diagnosis] = await Promise.all([
       probed?.then(() => undefined, errorMessage),
       isExternal ? storage.diagnose(PROBE_MS_MAX) : undefined,
     ]);
     // Check the diagnosis before the probe result. Stalled writes can occupy all connections, which makes the probe
     // time out.
     if (diagnosis !== undefined) return { ok: true, degraded: true, detail: diagnosis };
-    if (unavailable === undefined) return this.checkWrites();
-    const reason = withAdvice(`the storage ${this.#type} is unavailable: ${unavailable}`, ADVICE[this.#type].failing);
+    if (probeError === undefined) return this.checkWrites();
+    const reason = withAdvice(`the storage ${this.#type} is unavailable: ${probeError}`, ADVICE[this.#type].failing);
     return { ok: false, reason };
   }
 

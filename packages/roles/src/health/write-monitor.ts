@@ -4,7 +4,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 
-/** Longer than an election or a slow sync. */
+/** Writes without progress for this long count as stalled. It is longer than an election or a slow sync. */
 const STALL_MS = 5_000;
 /**
  * After a rejection, a successful write to another key clears the failure only once this time has passed. A full
@@ -35,6 +35,7 @@ export class WriteMonitor {
   readonly #clock: Clock;
   /** For each key: the number of writes in flight, and when they last made progress. */
   readonly #inFlight = new Map<string, { count: number; sinceMs: number }>();
+  /** The last write that the backend rejected, until a later success clears it. */
   #refusal: { readonly key: string; readonly atMs: number; readonly error: CodedError } | undefined;
   #succeededAtMs = Number.NEGATIVE_INFINITY;
 

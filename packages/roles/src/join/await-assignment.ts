@@ -63,6 +63,7 @@ export async function awaitAssignment(deps: JoinDeps): Promise<void> {
   const own = { processId: node.processId, list: node.record.list, hasMetaRole: node.roles.includes('meta') };
   await using _rpc = await listen(() => standingOf(node, own), deps);
   await using cluster = new ClusterConnection(deps);
+  /** Returns what the node is waiting for, or undefined once it can start. */
   const attempt = async (): Promise<string | undefined> => {
     const { record, waitingFor, warning } = await findAssignment(node, cluster);
     if (record === undefined) return waitingFor;
@@ -79,28 +80,32 @@ export async function awaitAssignment(deps: JoinDeps): Promise<void> {
     if (missing === undefined && warning) log.warn(warning);
     return missing;
   };
-  await repeat(attempt, deps);
+  await repeatWhileWaiting(attempt, deps);
 }
 
-/** Declares the services of the node's roles, so that their callers get UNAVAILABLE, and try another node. */
+/**
+ * Starts a temporary gRPC server that tells other joining nodes this node's state. It declares the services of the
+ * node's roles, so that their callers get UNAVAILABLE, and try another node.
+ */
 function listen(standing: () => Standing, { loaded: { config }, tls, log, clock }: JoinDeps): Promise<RpcServer> {
   const { bind, secret, additional_secret: additionalSecret } = config.grpc;
-  const starting = async (): Promise<never> => {
+  const refuseWhileStarting = async (): Promise<never> => {
     throw new RuntimeError('USAGE', 'it is still starting');
   };
-  const ask = async (query: string) => (query === STANDING_QUERY ? standing() : starting());
+  const ask = async (query: string) => (query === STANDING_QUERY ? standing() : refuseWhileStarting());
   const services = servicesOf((role) => config.roles.includes(role));
   return startRpcServer(
     { bind, secret, additionalSecret, tls: tls?.server, services, closeDeadlineMs: 100 },
     {
       log,
       clock,
-      answers: { ask, broker: starting, clients: starting, change: starting },
+      answers: { ask, broker: refuseWhileStarting, clients: refuseWhileStarting, change: refuseWhileStarting },
       activity: () => 'it has not joined its cluster yet',
     },
   );
 }
 
+/** Collects what the settings and the data directory say about this node. `stored` is the content of join.json. */
 async function readJoiningNode(
   { config, given }: LoadedConfig,
   stored: JoinRecord | undefined,
@@ -146,7 +151,7 @@ async function readJoiningNode(
 }
 
 /** Repeats `attempt` until it returns nothing to wait for. */
-async function repeat(attempt: () => Promise<string | undefined>, deps: JoinDeps): Promise<void> {
+async function repeatWhileWaiting(attempt: () => Promise<string | undefined>, deps: JoinDeps): Promise<void> {
   const { loaded, clock, log, signal } = deps;
   const startMs = clock.now();
   let last = { text: '', atMs: startMs };
@@ -181,10 +186,10 @@ async function missingJournalNodes(
   if (meta === undefined || storage.type !== 'journal' || assignment?.roles.join() !== 'broker') return undefined;
   if ((await meta.range({ prefix: JOURNAL_KEYS.shards }, { limit: 1 })).count > 0) return undefined;
   const { count } = await meta.range({ prefix: JOURNAL_KEYS.live });
-  const ofVoters = given.has('journal.replication_factor')
+  const defaultFactor = given.has('journal.replication_factor')
     ? 1
     : defaultReplicationFactor(Object.keys(assignment.peers).length);
-  const needed = quorumOf(Math.max(journal.replication_factor, ofVoters));
+  const needed = quorumOf(Math.max(journal.replication_factor, defaultFactor));
   if (count >= needed) return undefined;
   return `waiting for nodes that store the messages: ${count} of at least ${needed} are running. Start them with --roles journal; or, to keep fewer replicas, lower journal.replication_factor on all nodes`;
 }

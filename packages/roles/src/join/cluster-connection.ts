@@ -53,6 +53,7 @@ export class ClusterConnection implements JoinEnvironment, AsyncDisposable {
   readonly access: PeerAccess;
   readonly #deps: ConnectionDeps;
   readonly #calls: NodeCalls;
+  /** The open metadata client, and its endpoints joined by commas, to detect a change. */
   #client: { readonly endpoints: string; readonly meta: DisposableMetaClient } | undefined;
 
   constructor(deps: ConnectionDeps) {
@@ -68,17 +69,19 @@ export class ClusterConnection implements JoinEnvironment, AsyncDisposable {
     return this.#client?.meta;
   }
 
+  /** Asks an entry of the join list for its state, both by name and at each of its IP addresses if it has several. */
   async probe(address: string): Promise<Probe> {
     const { host, port } = parseAddress(address) as Address; // validated with the settings
     const { bind } = this.#deps.loaded.config.grpc;
     // Resolve the name first, so that a slow lookup does not count toward the call's timeout. If it fails, the call
     // reports that.
     const found = isIP(host) ? [] : await peerAddresses.resolve(host).catch(() => []);
-    const several = found.filter((one) => found.some((other) => other !== one && other.family === one.family));
+    // One IPv4 and one IPv6 address are taken for one machine. Several of one family may be several machines.
+    const addressesToProbe = found.filter((one) => found.some((other) => other !== one && other.family === one.family));
     const ask = (at: string) => askStanding(this.#calls, at);
     const [byName, targets] = await Promise.all([
       ask(address),
-      Promise.all(several.slice(0, TARGETS_MAX).map((one) => ask(formatAddress({ host: one.address, port })))),
+      Promise.all(addressesToProbe.slice(0, TARGETS_MAX).map((one) => ask(formatAddress({ host: one.address, port })))),
     ]);
     const answers = [byName, ...targets];
     const { standing } =

@@ -1,8 +1,8 @@
 import { joinRecordDamage, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 
 /**
- * Reports a damaged join.json. Without `join` or `meta.peers`, only that file keeps the node from starting as a cluster of
- * its own. Errors: CONFIG_INVALID.
+ * Warns of a damaged join.json if `join` is set, because the file can then be rebuilt. Without `join` or `meta.peers`,
+ * it throws, because only that file keeps the node from starting as a cluster of its own. Errors: CONFIG_INVALID.
  */
 export function assertJoinRecordUsable({ config, given }: LoadedConfig, warn: (warning: string) => unknown): void {
   if (config.join === undefined && [...given.keys()].some((key) => key.startsWith('meta.peers'))) return;

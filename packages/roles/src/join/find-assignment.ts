@@ -1,7 +1,9 @@
-// One attempt to find a node's id and peers. Everything that it does is idempotent, so it can be repeated after a
-// failure or a crash at any point. All I/O goes through JoinEnvironment.
+// One attempt to find a node's assignment: its id, address, roles and peers. Everything that it does is idempotent, so
+// it can be repeated after a failure or a crash at any point. All I/O goes through JoinEnvironment.
 //
-//   the directory              the case
+// "The list" is the `join` setting, and an "entry" is one of its addresses.
+//
+//   if the data directory      it is handled by
 //   is empty                   foundCluster() or enroll(), as decideFounding() says
 //   began to found a cluster   continueFounding()
 //   has a voter's id           resumeVoter()
@@ -21,7 +23,7 @@ import {
   readClusterId,
   recordJoinedNode,
 } from './joined-nodes.js';
-import { describeProbes, describeShared, hasSeveralResponders, leadsTo, type Probe } from './probes.js';
+import { describeAmbiguousName, describeProbes, hasSeveralResponders, leadsTo, type Probe } from './probes.js';
 import { type DirectoryState, isOfCluster, type Standing, standingOf } from './standing.js';
 import {
   type Answers,
@@ -38,7 +40,7 @@ type Roles = Assignment['roles'];
 export type OwnAddress = Pick<Assignment, 'address' | 'is_detected'>;
 
 export interface JoiningNode extends DirectoryState {
-  /** With the current settings, and the assignment of an earlier start. */
+  /** The content for join.json: the current settings, and the assignment of an earlier start. */
   readonly record: JoinRecord;
   /** Whether join.json was unreadable, so that `record` lacks what an earlier start has stored. */
   readonly isRecordDamaged?: boolean;
@@ -47,7 +49,9 @@ export interface JoiningNode extends DirectoryState {
   readonly roles: Roles;
   /** Whether its settings ask for the meta role, as they do by default. */
   readonly wantsVote: boolean;
+  /** Whether --bootstrap allows it to found a cluster of one node. */
   readonly bootstrap: boolean;
+  /** The host name. */
   readonly machine: string;
   /** For a node without the meta role: the metadata nodes that it last reached. */
   readonly known: KnownMembers | undefined;
@@ -79,6 +83,7 @@ interface Search {
   readonly node: JoiningNode;
   readonly environment: JoinEnvironment;
   readonly probes: readonly Probe[];
+  /** The entries of the list at which no node has answered. */
   readonly silent: readonly Probe[];
   /** The first entry of the join list at which this node, and no other, responds. */
   readonly entry: string | undefined;
@@ -92,13 +97,13 @@ export async function findAssignment(node: JoiningNode, environment: JoinEnviron
   const probes = await Promise.all(node.record.list.map((address) => environment.probe(address)));
   const entry = probes.find((probe) => leadsTo(probe, node.processId) && !hasSeveralResponders(probe))?.address;
   const silent = probes.filter(({ standing }) => standing === undefined);
-  const attempt = await attemptCase({ node, environment, probes, silent, entry });
+  const attempt = await attemptByDirectoryState({ node, environment, probes, silent, entry });
   const advice = silent.flatMap(({ bindAdvice }) => bindAdvice ?? []).join('; ');
   if (advice === '' || entry !== undefined || !node.roles.includes('meta')) return attempt;
   return attempt.record ? { warning: advice, ...attempt } : { waitingFor: `${attempt.waitingFor}; ${advice}` };
 }
 
-async function attemptCase(search: Search): Promise<Attempt> {
+async function attemptByDirectoryState(search: Search): Promise<Attempt> {
   const { node, probes } = search;
   const { record, processId, roles, raft } = node;
   const hasMetaRole = roles.includes('meta');
@@ -126,7 +131,7 @@ async function attemptCase(search: Search): Promise<Attempt> {
   return isVoter ? await resumeVoter(search, nodeId, membership) : await resumeNonVoter(search, nodeId, membership);
 }
 
-/** If join.json and identity.json disagree, the cluster knows which one is damaged. */
+/** Whether join.json has the wrong node id. If it disagrees with identity.json, the cluster's record decides. */
 async function hasWrongId({ node, environment }: Search, membership: MembershipStatus | undefined): Promise<boolean> {
   const { record, nodeId } = node;
   const isDisputed = record.assignment !== undefined && nodeId !== undefined && nodeId !== record.assignment.node_id;
@@ -135,6 +140,7 @@ async function hasWrongId({ node, environment }: Search, membership: MembershipS
   return joined.some(({ id, directoryId }) => id === nodeId && directoryId === record.id);
 }
 
+/** Makes this node a founder of a new cluster, in which each node's id is its position in the list. */
 function foundCluster({ node: { record, roles }, entry }: Search, id: number): Attempt {
   const peers = Object.fromEntries(record.list.map((address, index) => [index + 1, address]));
   const own = { address: `${entry}`, is_detected: false };
@@ -160,52 +166,53 @@ async function enroll(search: Search): Promise<Attempt> {
       waitingFor: `waiting for ${describeProbes(silent)}, which may be this node. If this node is not listed, it need not wait: start it with --roles journal,broker`,
     };
   const membership = await membershipOf(search);
-  const unusable = membership && unusableEntry(search, membership);
+  const unusable = membership && whyEntryIsUnusable(search, membership);
   if (unusable !== undefined) return { waitingFor: `waiting for ${unusable}` };
   const isVoter = wantsMeta && entry !== undefined;
   const roles = rolesOf(node, isVoter);
-  if (membership?.leader === undefined) return { waitingFor: noQuorum(probes, membership) };
+  if (membership?.leader === undefined) return { waitingFor: describeMissingQuorum(probes, membership) };
   const meta = environment.meta(membership);
   const own = isVoter ? { address: entry, is_detected: false } : await addressOfNonVoter(search, membership);
   const self = joinedNodeOf(record.id, { ...own, roles }, node.machine);
   const joined = await listJoinedNodes(meta);
   const earlier = joined.find(({ directoryId }) => directoryId === record.id);
   // The damaged join.json may have held an id that was allocated but never used. If so, take that id again.
-  const lost =
+  const unusedAllocation =
     node.isRecordDamaged &&
     !earlier &&
     joined.find((other) => other.directoryId !== '' && other.address === self.address && isPredecessor(other, self));
-  if (lost && !(await hasRun(meta, lost.id))) return { record: { ...record, id: lost.directoryId } };
+  if (unusedAllocation && !(await hasRun(meta, unusedAllocation.id)))
+    return { record: { ...record, id: unusedAllocation.directoryId } };
   // A node stores its id in join.json before it runs. This directory has none, so it is a copy of the one that ran.
-  if (earlier && (await hasRun(meta, earlier.id))) throw copiedImage(earlier.id, earlier.address);
+  if (earlier && (await hasRun(meta, earlier.id))) throw copiedImageError(earlier.id, earlier.address);
   // Either this node has a new address after a crash, or a copy of its directory is joining right now. A new directory
   // id is safe in both cases.
   if (earlier && (earlier.address !== self.address || earlier.machine !== self.machine))
     return { record: { ...record, id: environment.newId() } };
-  const predecessors = await removePredecessors(search, { self, joined, membership });
-  if (typeof predecessors === 'string') return { waitingFor: predecessors };
+  const removal = await removePredecessors(search, { self, joined, membership });
+  if ('waitingFor' in removal) return { waitingFor: removal.waitingFor };
   const clusterId = await ensureClusterId(meta, environment.newId());
   const members = membership.members.map(({ id }) => id);
   const id = await allocateNodeId(meta, self, members);
-  const others = Object.entries(votersIn(membership)).filter(([peer]) => !predecessors.has(Number(peer)));
+  const others = Object.entries(votersIn(membership)).filter(([peer]) => !removal.removedIds.has(Number(peer)));
   const peers = Object.fromEntries(isVoter ? [...others, [id, entry]] : others);
   const assignment = { node_id: id, roles, ...own, is_founder: false, peers };
   return { record: { ...record, cluster_id: clusterId, assignment } };
 }
 
 /** Returns why the entry that leads to this empty node cannot be its address. */
-function unusableEntry({ node, probes, entry }: Search, { members }: MembershipStatus): string | undefined {
+function whyEntryIsUnusable({ node, probes, entry }: Search, { members }: MembershipStatus): string | undefined {
   const addresses = members.map(({ address }) => address);
   const wantsMeta = node.roles.includes('meta');
   if (wantsMeta && entry !== undefined && isLocalOnly(entry, addresses))
     return `a corrected join: it lists this node as ${entry}, at which ${addresses.join(', ')} cannot reach it`;
   const shared = probes.find((probe) => hasSeveralResponders(probe) && leadsTo(probe, node.processId));
   if (shared === undefined || entry !== undefined) return undefined;
-  const maySucceedVoter = wantsMeta && members.some(({ progress }) => progress === undefined);
-  return maySucceedVoter || addresses.includes(shared.address) ? describeShared(shared) : undefined;
+  const mayReplaceVoter = wantsMeta && members.some(({ progress }) => progress === undefined);
+  return mayReplaceVoter || addresses.includes(shared.address) ? describeAmbiguousName(shared) : undefined;
 }
 
-interface Succession {
+interface PredecessorSearch {
   readonly self: JoinedNode;
   readonly joined: Awaited<ReturnType<typeof listJoinedNodes>>;
   readonly membership: MembershipStatus;
@@ -214,13 +221,15 @@ interface Succession {
 /** Removes the dead nodes that had this node's address. Returns their ids, or what to wait for. */
 async function removePredecessors(
   { environment }: Search,
-  { self, joined, membership }: Succession,
-): Promise<ReadonlySet<number> | string> {
+  { self, joined, membership }: PredecessorSearch,
+): Promise<{ readonly removedIds: ReadonlySet<number> } | { readonly waitingFor: string }> {
   const { address, roles } = self;
   const member = roles.includes('meta') ? membership.members.find((one) => one.address === address) : undefined;
   const known = joined.find(({ id }) => id === member?.id);
   if (known && !hasSameRoles(known, self))
-    return `waiting, because ${address} is the address of node ${known.id}, whose roles are ${known.roles}, not ${roles}. Start this node with those roles, or remove that one with \`nodes delete ${known.id}\``;
+    return {
+      waitingFor: `waiting, because ${address} is the address of node ${known.id}, whose roles are ${known.roles}, not ${roles}. Start this node with those roles, or remove that one with \`nodes delete ${known.id}\``,
+    };
   // A broker that stores nothing needs no successor, and port 0 identifies no node.
   const isReplaceable = roles.join() !== 'broker' && !address.endsWith(':0');
   const occupants = joined.filter((other) => other.address === address && other.directoryId !== self.directoryId);
@@ -235,9 +244,9 @@ async function removePredecessors(
       await recordJoinedNode(environment.meta(membership), id, { ...self, directoryId: '' });
     const obstacle = await environment.removePredecessor(id, membership);
     if (obstacle !== undefined)
-      return `waiting to replace node ${id}, which had this address (${address}): ${obstacle}`;
+      return { waitingFor: `waiting to replace node ${id}, which had this address (${address}): ${obstacle}` };
   }
-  return predecessors;
+  return { removedIds: predecessors };
 }
 
 /**
@@ -268,22 +277,24 @@ async function resumeVoter(search: Search, id: number, membership: MembershipSta
   const { node, silent, entry } = search;
   const { record } = node;
   const isOwnRaft = membership?.clusterId === node.raft?.clusterId;
+  // If a member with this id responds, it is another process, because this one has not started its metadata yet.
   const original = isOwnRaft ? membership?.members.find((member) => member.id === id)?.progress : undefined;
-  if (original) throw copiedVoter(id, original.endpoint);
+  if (original) throw copiedVoterError(id, original.endpoint);
   const known = knownVoters(search, membership?.leader !== undefined || isOwnRaft ? membership : undefined);
   const stored = record.assignment;
-  // An operator may have stored another address since the move.
+  // Whether the address that the cluster has stored leads to this node. An operator may have changed it since the move.
   const isStoredUsable = async (voters: Voters) =>
     voters[id] === entry || locateVoter(`${id}`, voters, await answersOf(search, voters)).kind === 'short list';
-  const isConfirmed =
+  const isMovePublished =
     stored?.has_moved &&
     membership?.leader !== undefined &&
     entry !== undefined &&
     known &&
     (await isStoredUsable(known));
-  const unpublished =
-    stored?.has_moved && !isConfirmed && record.list.includes(stored.address) ? stored.address : undefined;
-  const current = unpublished ?? known?.[id] ?? stored?.address ?? entry;
+  // The address to which this node has moved, until the cluster has stored it.
+  const unpublishedAddress =
+    stored?.has_moved && !isMovePublished && record.list.includes(stored.address) ? stored.address : undefined;
+  const current = unpublishedAddress ?? known?.[id] ?? stored?.address ?? entry;
   if (known === undefined || current === undefined) {
     if (silent.length > 0) return { waitingFor: `waiting for ${describeProbes(silent)}` };
     throw new RuntimeError('CONFIG_INVALID', `node ${id} stores metadata, but join does not list it: add its address`);
@@ -312,7 +323,10 @@ async function resumeVoter(search: Search, id: number, membership: MembershipSta
   };
 }
 
-/** Returns the voters as far as they are known. Without a leader, both the members and join.json may be outdated. */
+/**
+ * Returns the addresses of the voters as far as they are known. Without a leader, both the members' answers and
+ * join.json may be outdated, so they are merged.
+ */
 function knownVoters({ node, probes, silent }: Search, membership: MembershipStatus | undefined): Voters | undefined {
   const stored = node.record.assignment?.peers;
   if (membership !== undefined) {
@@ -334,7 +348,7 @@ function knownVoters({ node, probes, silent }: Search, membership: MembershipSta
 async function resumeNonVoter(search: Search, id: number, membership: MembershipStatus | undefined): Promise<Attempt> {
   const { node, probes, entry } = search;
   const roles = rolesOf(node, false);
-  if (membership?.leader === undefined) return { waitingFor: noQuorum(probes, membership) };
+  if (membership?.leader === undefined) return { waitingFor: describeMissingQuorum(probes, membership) };
   const voters = votersIn(membership);
   const peers = locateVoters(voters, await answersOf(search, voters));
   // A listed member that runs without the meta role keeps its address.
@@ -374,6 +388,7 @@ function membershipOf({ node, environment, probes }: Search): Promise<Membership
   return environment.membership([...members, ...(node.known?.addresses ?? [])]);
 }
 
+/** Returns the probes of the list, together with new probes of the stored addresses that they call into question. */
 async function answersOf({ node, probes, environment }: Search, voters: Voters): Promise<Answers> {
   const answers = { probes, isOurs: (standing: Standing) => isOfCluster(standing, node.record) };
   const confirming = addressesToConfirm(voters, answers).map((address) => environment.probe(address));
@@ -408,7 +423,7 @@ function rolesOf({ roles, record }: JoiningNode, isVoter: boolean): Roles {
 const votersIn = ({ members }: MembershipStatus): Voters =>
   Object.fromEntries(members.flatMap(({ id, address }) => (address === '' ? [] : [[id, address]])));
 
-function noQuorum(probes: readonly Probe[], membership: MembershipStatus | undefined): string {
+function describeMissingQuorum(probes: readonly Probe[], membership: MembershipStatus | undefined): string {
   const mismatched = probes.filter((probe) => probe.standing === undefined && probe.hasOtherCredentials);
   if (mismatched.length > 0) return `waiting for ${describeProbes(mismatched)}. ${CREDENTIAL_ADVICE}`;
   const withoutRole = probes.filter(
@@ -429,13 +444,13 @@ export function foreignCluster(addresses: readonly string[]): RuntimeError {
   );
 }
 
-const copiedImage = (id: number, address: string): RuntimeError =>
+const copiedImageError = (id: number, address: string): RuntimeError =>
   new RuntimeError(
     'NODE_ID_TAKEN',
     `this data directory is a copy from before node ${id} (${address}) joined the cluster, as in a machine image; nothing was changed. Start this node with an empty data directory`,
   );
 
-const copiedVoter = (id: number, address: string): RuntimeError =>
+const copiedVoterError = (id: number, address: string): RuntimeError =>
   new RuntimeError(
     'NODE_ID_TAKEN',
     `node ${id} runs at ${address}, and this is a copy of its data directory; nothing was changed. Start this node with an empty one`,

@@ -1,5 +1,5 @@
 // Lets voters find each other after a move to new addresses. They start in any order and without a quorum, so each
-// keeps looking for the others in the list, and tells the leader its own address as soon as there is one.
+// keeps looking for the others in the `join` list, and reports its own address as soon as a leader is elected.
 
 import { MetaError, updateMember } from '@robustmq/meta-raft/client';
 import type { JoinRecord } from '@robustmq/node-runtime';
@@ -25,8 +25,8 @@ export function followMovedVoters(
     for (await pause(deps.clock, RETRY_MS, signal); !signal.aborted; await pause(deps.clock, RETRY_MS, signal)) {
       const probes = await probeAll(record.list);
       const answers: Answers = { probes, isOurs: (standing) => isOfCluster(standing, record) };
-      // With a short list, start from the stored addresses each time. Otherwise a single missed probe would move a
-      // voter permanently.
+      // If the list has fewer entries than there are voters, start from the stored addresses each time. Otherwise a
+      // single missed probe would move a voter permanently.
       const known = isShortList(probes, stored) ? stored : voters;
       voters = locateVoters(known, { ...answers, confirmations: await probeAll(addressesToConfirm(known, answers)) });
     }

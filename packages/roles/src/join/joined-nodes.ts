@@ -23,6 +23,7 @@ const IDS_SKIPPED_BY_RESTORE = 100_000;
 
 export interface StoredNode extends JoinedNode {
   readonly id: number;
+  /** The metadata key from which the record was read. */
   readonly entry: KeyValue;
 }
 

@@ -20,13 +20,16 @@ const CONNECT_MS_MAX = 2_000;
 
 interface AddressSearch {
   readonly membership: MembershipStatus;
-  /** This node's entry in the list. */
+  /** This node's entry in the `join` list, if it has one. */
   readonly entry: string | undefined;
   /** Returns the local address of a connection to a metadata node. */
   readonly localHostTowards: (peer: Address) => Promise<string>;
 }
 
-/** Errors: those of `localHostTowards`. */
+/**
+ * Uses the first that applies: grpc.advertise, advertise_host, the node's entry in the list, a specific grpc.bind, or
+ * the local address of a connection to a metadata node. Errors: those of `localHostTowards`.
+ */
 export async function findOwnAddress({ config, given }: LoadedConfig, search: AddressSearch): Promise<OwnAddress> {
   const { bind, advertise } = config.grpc;
   const { entry } = search;
@@ -53,7 +56,10 @@ async function detectHost({ membership: { members, leader }, localHostTowards }:
   return onThisMachine;
 }
 
-/** Connects from an address on which `bind` listens. Errors: MetaError UNAVAILABLE. */
+/**
+ * Connects to the peer, and returns the local IP address of that connection. If `bind` listens only on IPv4, only IPv4
+ * is tried. Errors: MetaError UNAVAILABLE.
+ */
 export async function localHostTowards(peer: Address, bind: Address, clock: Clock): Promise<string> {
   const failure = (why: unknown) =>
     new MetaError('UNAVAILABLE', `The address of this node cannot be found: ${errorMessage(why)}.`);

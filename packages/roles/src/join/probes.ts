@@ -1,4 +1,5 @@
-// What the entries of the join list have answered. Pure.
+// What the entries of the `join` setting have answered. An entry is a host:port, and its host name may resolve to
+// several IP addresses, and so to several nodes. Pure.
 
 import type { Standing } from './standing.js';
 
@@ -26,17 +27,19 @@ export function respondersOf({ standing, targets = [] }: Probe): Standing[] {
   return [...new Map(all.map((one) => [one.processId, one])).values()];
 }
 
+/** Whether this process responds at the entry, or at one of its IP addresses. */
 export const leadsTo = (probe: Probe, processId: string): boolean =>
   respondersOf(probe).some((one) => one.processId === processId);
 
 /** Whether the name resolves to several nodes, as that of a headless Kubernetes Service does. */
 export const hasSeveralResponders = (probe: Probe): boolean => respondersOf(probe).length > 1;
 
-/** The addresses of a name at which nothing responds. They may be those of other nodes. */
-export const silentTargetsOf = ({ targets = [] }: Probe): Answer[] => targets.filter(({ standing }) => !standing);
+/** The IP addresses of the entry's host name at which nothing responds. They may be those of other nodes. */
+export const unansweredAddressesOf = ({ targets = [] }: Probe): Answer[] => targets.filter(({ standing }) => !standing);
 
 export const describeProbes = (answers: readonly Answer[]): string =>
   answers.map(({ address, standing, error }) => `${address} (${error ?? `it is ${standing.state}`})`).join(', ');
 
-export const describeShared = ({ address, targets = [] }: Probe): string =>
+/** Describes an entry whose host name resolves to several machines. */
+export const describeAmbiguousName = ({ address, targets = [] }: Probe): string =>
   `${address}, which is one name for several machines (${targets.map((target) => target.address).join(', ')}): list each metadata node under a name or address of its own`;

@@ -15,10 +15,11 @@ export const standingSchema = z.object({
    * founders, and accepts no others. `member`: it belongs to a cluster, or is not configured with `join`.
    */
   state: z.enum(['empty', 'founding', 'agreed', 'member']),
-  /** Sorted. */
+  /** The addresses of its `join` setting, sorted. */
   list: z.array(z.string()),
   hasMetaRole: z.boolean(),
   nodeId: z.int().optional(),
+  /** The UUID in the metadata key join/cluster-id. Unlike `raftClusterId`, it survives `recover`. */
   clusterId: z.string().optional(),
   raftClusterId: z.string().optional(),
 });
@@ -27,6 +28,7 @@ export type Standing = z.output<typeof standingSchema>;
 
 /** The files of a data directory that matter before the node starts. */
 export interface DirectoryState {
+  /** The content of join.json. */
   readonly record: JoinRecord | undefined;
   /** The node id in identity.json. */
   readonly nodeId: number | undefined;

@@ -9,7 +9,7 @@
 
 import { isIP } from 'node:net';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
-import { hasSeveralResponders, type Probe, silentTargetsOf } from './probes.js';
+import { hasSeveralResponders, type Probe, unansweredAddressesOf } from './probes.js';
 import type { Standing } from './standing.js';
 
 /** Addresses by node id. */
@@ -44,7 +44,7 @@ const leadsToVoter = (probe: Probe, id: string, { isOurs }: Answers): boolean =>
   isOurs(probe.standing) &&
   !hasSeveralResponders(probe);
 
-/** Returns the known addresses that a short list would change. They must be probed first. */
+/** Returns the stored addresses of the voters that a short list seems to move. They must be probed before a move. */
 export function addressesToConfirm(voters: Voters, answers: Answers): string[] {
   if (!isShortList(answers.probes, voters)) return [];
   return Object.entries(voters).flatMap(([id, address]) =>
@@ -59,6 +59,7 @@ export function isLocalOnly(entry: string, others: readonly string[]): boolean {
   return isLoopback(hostOf(entry)) && others.length > 0 && !others.some((other) => isLoopback(hostOf(other)));
 }
 
+/** Decides from the answers whether the voter `id` is still at its address in `voters`. */
 export function locateVoter(id: string, voters: Voters, answers: Answers): Location {
   const { probes, confirmations = [] } = answers;
   const entriesOf = (voter: string) => probes.filter((one) => leadsToVoter(one, voter, answers));
@@ -66,7 +67,9 @@ export function locateVoter(id: string, voters: Voters, answers: Answers): Locat
   const entries = entriesOf(id);
   if (entries.some(({ address }) => address === voters[id])) return { kind: 'unchanged' };
   const remote = others.map(([, address]) => address);
-  const entry = entries.find((one) => silentTargetsOf(one).length === 0 && !isLocalOnly(one.address, remote))?.address;
+  const entry = entries.find(
+    (one) => unansweredAddressesOf(one).length === 0 && !isLocalOnly(one.address, remote),
+  )?.address;
   if (entry === undefined) return { kind: 'unchanged' };
   if (confirmations.some((one) => one.address === voters[id] && leadsToVoter(one, id, answers)))
     return { kind: 'short list', entry };

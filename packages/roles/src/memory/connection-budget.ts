@@ -37,9 +37,10 @@ export interface ResidentSample {
 export class ConnectionBudget {
   readonly #limitBytes: number;
   /** The most connections that the resident pages have held. */
-  #peak = 0;
+  #peakConnections = 0;
   /** The fraction of the limit below which nothing is refused. The rest is for traffic, caches and garbage. */
   readonly threshold: number;
+  /** The total number of connections that the node can hold. */
   capacity = Number.POSITIVE_INFINITY;
 
   constructor(limitBytes: number) {
@@ -49,19 +50,22 @@ export class ConnectionBudget {
   }
 
   update({ residentBytes, garbageBytes, connections }: ResidentSample): void {
+    // `resident` and `garbage` are fractions of the limit. Each `room…` is a number of further connections.
     const resident = residentBytes / this.#limitBytes;
     const garbage = garbageBytes / this.#limitBytes;
     const connectionsIn = (fraction: number) => Math.floor((fraction * this.#limitBytes) / CONNECTION_BYTES);
-    this.#peak = resident < LEVELS.ample ? connections : Math.max(this.#peak, Math.min(connections, this.capacity));
-    const belowThreshold = connectionsIn(this.threshold + garbage - resident);
+    this.#peakConnections =
+      resident < LEVELS.ample ? connections : Math.max(this.#peakConnections, Math.min(connections, this.capacity));
+    const roomBelowThreshold = connectionsIn(this.threshold + garbage - resident);
     // With few connections, the reserve above the threshold is more than their traffic needs, so admit more.
     const freeBytes = (LEVELS.ceiling + garbage - resident) * this.#limitBytes - connections * TRAFFIC_BYTES;
-    const withTraffic = Math.floor(freeBytes / (CONNECTION_BYTES + TRAFFIC_BYTES));
-    const belowCeiling = connectionsIn(LEVELS.ceiling - resident);
-    const more = Math.min(Math.max(belowThreshold, withTraffic), belowCeiling);
-    const reusable = this.#peak + Math.min(0, belowCeiling);
-    const fitting = more > 0 ? Math.max(reusable, connections + more) : reusable;
-    const safe = resident < LEVELS.exhausted ? fitting : Math.min(fitting, Math.floor(this.#peak / 2));
+    const roomWithTraffic = Math.floor(freeBytes / (CONNECTION_BYTES + TRAFFIC_BYTES));
+    const roomBelowCeiling = connectionsIn(LEVELS.ceiling - resident);
+    const additional = Math.min(Math.max(roomBelowThreshold, roomWithTraffic), roomBelowCeiling);
+    // The connections that fit into the pages of the earlier peak, less any excess over the ceiling.
+    const reusable = this.#peakConnections + Math.min(0, roomBelowCeiling);
+    const fitting = additional > 0 ? Math.max(reusable, connections + additional) : reusable;
+    const safe = resident < LEVELS.exhausted ? fitting : Math.min(fitting, Math.floor(this.#peakConnections / 2));
     this.capacity = Math.max(safe, connectionsIn(LEVELS.guaranteed));
   }
 }

@@ -13,6 +13,7 @@ const CLIENT_BATCH_SIZE = 100;
 /** Collecting a larger heap in one pause takes long enough to start an election. */
 const FULL_GC_BYTES_MAX = 256 * MiB;
 
+/** A heap that reaches this size during startup is switched to large steps. */
 const LARGE_HEAP_BYTES = 512 * MiB;
 
 /**
@@ -21,6 +22,7 @@ const LARGE_HEAP_BYTES = 512 * MiB;
  */
 const TRANSFER_BYTES_PER_GC = 1.5 * MiB;
 
+/** How far the heap grows between major collections; see growHeapIn(). */
 export type Steps = 'large steps' | 'small steps';
 
 let isGrowthSet = false;
@@ -46,8 +48,8 @@ export function growHeapIn(steps: Steps): void {
 }
 
 /**
- * Switches to large steps as soon as a startup has loaded much. V8 may otherwise mark a heap of gigabytes after every
- * tenth of growth. A small startup keeps the flags, because a change makes V8 reject cached code.
+ * Switches to large steps as soon as the heap becomes large during startup. V8 may otherwise mark a heap of gigabytes
+ * after every 10% of growth. With a small heap the flags stay, because a change makes V8 reject cached code.
  */
 export function growHeapDuringStartup(clock: Clock, signal: AbortSignal): void {
   if (isGrowthSet || signal.aborted) return;
@@ -70,15 +72,16 @@ export function promoteLiveObjects(heapBytesMax = FULL_GC_BYTES_MAX): void {
  */
 export function promoteNewClients(clock: Clock, clients: () => number, signal: AbortSignal): void {
   const collect = collector();
-  let before = clients();
-  let atLastPoll = before;
+  // The number of clients at the last minor GC, or the lowest number since.
+  let baselineClients = clients();
+  let clientsAtLastPoll = baselineClients;
   const poll = (): void => {
     if (signal.aborted) return;
     const now = clients();
-    const pace = now > atLastPoll ? 'busy' : 'idle';
-    atLastPoll = now;
-    if (now - before >= CLIENT_BATCH_SIZE) collect({ type: 'minor' });
-    if (now < before || now - before >= CLIENT_BATCH_SIZE) before = now;
+    const pace = now > clientsAtLastPoll ? 'busy' : 'idle';
+    clientsAtLastPoll = now;
+    if (now - baselineClients >= CLIENT_BATCH_SIZE) collect({ type: 'minor' });
+    if (now < baselineClients || now - baselineClients >= CLIENT_BATCH_SIZE) baselineClients = now;
     clock.setTimer(POLL_INTERVAL_MS[pace], poll, 'aligned');
   };
   clock.setTimer(POLL_INTERVAL_MS.idle, poll);
@@ -114,13 +117,13 @@ export function tuneGcForTransfer(clock: Clock, signal: AbortSignal): void {
 }
 
 type Collect = (options?: { readonly type: 'minor' }) => void;
-let exposed: Collect | undefined;
+let exposedGc: Collect | undefined;
 
 /** Returns a function that runs a full or minor GC. */
 export function collector(): Collect {
-  if (exposed !== undefined) return exposed;
+  if (exposedGc !== undefined) return exposedGc;
   setFlagsFromString('--expose-gc'); // applies only to contexts created from now on
   const collect: Collect = runInNewContext('gc');
-  exposed = collect;
+  exposedGc = collect;
   return collect;
 }

@@ -48,7 +48,7 @@ export interface Heap {
  * steps. Reacting to the collection avoids waking an idle process to poll for bursts.
  */
 export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = processHeap()): void {
-  let before = heap.young().usedBytes;
+  let youngBytesAtLastPoll = heap.young().usedBytes;
   let steps: Steps = 'large steps';
   let idlePolls = 0;
   heap.growIn(steps);
@@ -57,21 +57,21 @@ export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = proc
     steps = next;
   };
   const isQuiet = (): boolean => {
-    const allocatedBytes = heap.young().usedBytes - before; // negative after a GC, which implies load
+    const allocatedBytes = heap.young().usedBytes - youngBytesAtLastPoll; // negative after a GC, which implies load
     return allocatedBytes >= 0 && allocatedBytes < IDLE_BYTES;
   };
   const poll = (): void => {
     if (signal.aborted) return;
-    const steady = isQuiet();
-    idlePolls = steady ? idlePolls + 1 : 0;
+    const wasQuiet = isQuiet();
+    idlePolls = wasQuiet ? idlePolls + 1 : 0;
     growIn(idlePolls >= IDLE_POLLS_MIN && heap.usedBytes() < SMALL_HEAP_BYTES ? 'small steps' : 'large steps');
-    if (steady && heap.young().residentBytes > RELEASE_BYTES_MIN) heap.collectYoung();
-    before = heap.young().usedBytes;
+    if (wasQuiet && heap.young().residentBytes > RELEASE_BYTES_MIN) heap.collectYoung();
+    youngBytesAtLastPoll = heap.young().usedBytes;
     clock.setTimer(POLL_INTERVAL_MS, poll, 'aligned');
   };
   clock.setTimer(POLL_INTERVAL_MS, poll);
   collectDuringTransfers(clock, signal, () => {
-    before = Number.POSITIVE_INFINITY; // this interval is not quiet
+    youngBytesAtLastPoll = Number.POSITIVE_INFINITY; // this interval is not quiet
     growIn('large steps');
   });
   heap.onCollected(() => {

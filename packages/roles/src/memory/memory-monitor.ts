@@ -15,8 +15,8 @@ import { ConnectionBudget } from './connection-budget.js';
 import { collector } from './gc-tuning.js';
 
 /**
- * The usage at which each pressure level begins. The memory above `high` is kept for a restart, and for taking over the
- * sessions of a peer.
+ * The fraction of the limit at which each pressure level begins. The memory above `high` is kept for a restart, and for
+ * taking over the sessions of a peer.
  */
 const THRESHOLDS = { high: 0.6, critical: 0.8 };
 /** A level ends this far below its threshold. A collection is also due after this much growth. */
@@ -38,7 +38,7 @@ const YOUNG_BYTES = 96 * MiB;
 const FORCED_GC_BYTES_MAX = 256 * MiB;
 /** Near the threshold for connections, garbage is collected whenever resident memory has grown by this fraction. */
 const RESIDENT_GROWTH = 0.03;
-/** In a storm, resident memory is measured again after this many connections. */
+/** Between polls, resident memory is measured again when the number of connections has changed by this much. */
 const SAMPLE_CONNECTIONS = 32;
 /**
  * How long a node counts as full after it reached its capacity. Otherwise the state would flap whenever a client
@@ -71,20 +71,22 @@ export interface ProcessMemory {
 export class MemoryMonitor {
   readonly #clock: Clock;
   readonly #memory: ProcessMemory;
-  #requestedMs = Number.NEGATIVE_INFINITY;
-  #collectedMs = Number.NEGATIVE_INFINITY;
+  #requestedAtMs = Number.NEGATIVE_INFINITY;
+  #collectedAtMs = Number.NEGATIVE_INFINITY;
   /** The lowest usage since the last major collection. */
-  #lowest = 0;
+  #lowestUsage = 0;
   /** The lowest usage between the two last major collections. */
-  #lowestBefore = 0;
+  #previousLowestUsage = 0;
+  /** When to force a collection, if V8 has not run the requested one by then. */
   #forceAtMs = Number.POSITIVE_INFINITY;
   /** The heap after the last major collection, and the lowest resident fraction since. */
   #collected = { heapBytes: Number.POSITIVE_INFINITY, resident: 0 };
   readonly #budget: ConnectionBudget;
+  /** The number of connections when resident memory was last measured. */
   #sampledConnections = 0;
-  #fullMs = Number.NEGATIVE_INFINITY;
+  #lastFullAtMs = Number.NEGATIVE_INFINITY;
   pressure: MemoryPressure = 'normal';
-  /** Including the listener processes. */
+  /** The resident memory of this process and its listener processes. */
   residentBytes = 0;
   clientLoad = (): ClientLoad => ({ connections: 0, listenerBytes: 0 });
 
@@ -103,7 +105,7 @@ export class MemoryMonitor {
 
   /** The fraction of the limit that live data takes. */
   get liveUsage(): number {
-    return this.#lowest;
+    return this.#lowestUsage;
   }
 
   get limitBytes(): number {
@@ -116,7 +118,7 @@ export class MemoryMonitor {
 
   /** Whether this node turns new connections away. */
   get refusesConnections(): boolean {
-    return this.#clock.now() - this.#fullMs < FULL_MS;
+    return this.#clock.now() - this.#lastFullAtMs < FULL_MS;
   }
 
   /** Returns how many more connections fit into the memory. Negative if there are too many. */
@@ -132,22 +134,22 @@ export class MemoryMonitor {
     this.residentBytes = this.#memory.residentBytes() + listenerBytes;
     this.#sampledConnections = connections;
     this.#budget.update({ residentBytes: this.residentBytes, garbageBytes, connections });
-    if (connections >= this.#budget.capacity) this.#fullMs = this.#clock.now();
+    if (connections >= this.#budget.capacity) this.#lastFullAtMs = this.#clock.now();
   }
 
   #update(collection?: 'minor' | 'major'): void {
     const nowMs = this.#clock.now();
     const usage = this.#memory.usage();
     if (collection === 'major') {
-      this.#lowestBefore = this.#lowest;
-      this.#lowest = usage;
-      this.#collectedMs = nowMs;
-      this.#requestedMs = Number.NEGATIVE_INFINITY;
+      this.#previousLowestUsage = this.#lowestUsage;
+      this.#lowestUsage = usage;
+      this.#collectedAtMs = nowMs;
+      this.#requestedAtMs = Number.NEGATIVE_INFINITY;
       this.#forceAtMs = Number.POSITIVE_INFINITY;
       this.#collected = { heapBytes: this.#memory.heap().usedBytes, resident: Number.POSITIVE_INFINITY };
-    } else this.#lowest = Math.min(this.#lowest, usage); // buffers are freed after the collection
+    } else this.#lowestUsage = Math.min(this.#lowestUsage, usage); // buffers are freed after the collection
     // Two collections must agree, because garbage that arises during one survives it.
-    this.pressure = this.#pressureAt(Math.min(this.#lowest, this.#lowestBefore));
+    this.pressure = this.#pressureAt(Math.min(this.#lowestUsage, this.#previousLowestUsage));
     if (collection !== 'minor') this.#sampleResident();
     const resident = this.residentBytes / this.limitBytes;
     this.#collected.resident = Math.min(this.#collected.resident, resident);
@@ -155,14 +157,16 @@ export class MemoryMonitor {
       this.#forceAtMs = Number.POSITIVE_INFINITY;
       this.#memory.forceCollection();
     }
-    const isDue =
-      resident >= Math.max(this.#budget.threshold - MARGIN, this.#collected.resident + RESIDENT_GROWTH) ||
-      this.#pressureAt(this.#lowest) !== this.pressure ||
-      (this.#pressureAt(usage) !== this.pressure && usage >= this.#lowest + MARGIN) ||
-      ((this.#pressureAt(usage) !== 'normal' || this.refusesConnections) && nowMs - this.#collectedMs >= RECHECK_MS);
-    if (!isDue || nowMs - this.#requestedMs < RECHECK_MS) return;
+    const hasGrownNearThreshold =
+      resident >= Math.max(this.#budget.threshold - MARGIN, this.#collected.resident + RESIDENT_GROWTH);
+    const needsSecondCollection = this.#pressureAt(this.#lowestUsage) !== this.pressure;
+    const mayChangePressure = this.#pressureAt(usage) !== this.pressure && usage >= this.#lowestUsage + MARGIN;
+    const isRecheckDue =
+      (this.#pressureAt(usage) !== 'normal' || this.refusesConnections) && nowMs - this.#collectedAtMs >= RECHECK_MS;
+    const isDue = hasGrownNearThreshold || needsSecondCollection || mayChangePressure || isRecheckDue;
+    if (!isDue || nowMs - this.#requestedAtMs < RECHECK_MS) return;
     if (collection === 'major') return; // the buffer that requested this collection may not be freed yet
-    this.#requestedMs = nowMs;
+    this.#requestedAtMs = nowMs;
     this.#forceAtMs = Math.min(this.#forceAtMs, nowMs + collectionMs(this.#memory.heap().usedBytes));
     this.#memory.requestCollection();
   }
@@ -197,7 +201,7 @@ export function processMemory(): ProcessMemory {
     heap: oldGeneration,
     usage: () => {
       const heap = oldGeneration().usedBytes;
-      // Large retained messages and wills are outside the heap.
+      // Large retained messages and wills are outside the heap. The buffer of requestCollection() must not count.
       const buffers = getHeapStatistics().external_memory - GC_TRIGGER_BYTES;
       return Math.max(heap / heapLimit, (heap + buffers) / limitBytes);
     },

@@ -2,7 +2,7 @@
 
 import type { NodeState } from './node-state.js';
 
-/** The connections that one node opens to a port of another fail. */
+/** One node cannot open connections to a port of another. `broker` is the link between their brokers. */
 export interface BrokenLink {
   readonly fromNodeId: number;
   readonly toNodeId: number;
@@ -16,7 +16,7 @@ export const CREDENTIAL_ADVICE =
   'Give every node the current grpc.secret, the same cluster_name and, with grpc.tls files, a valid certificate of the same CA';
 
 /** Bounds a description. A partition between two zones breaks a link for every pair of their nodes. */
-const NAMED_MAX = 6;
+const LISTED_LINKS_MAX = 6;
 
 /** Returns every failed connection that the nodes report, sorted. Its target may simply be down. */
 export function reportedLinks(states: ReadonlyMap<number, NodeState>): BrokenLink[] {
@@ -58,6 +58,6 @@ export function describeSlowLinks(states: ReadonlyMap<number, NodeState>): strin
 }
 
 function listSome(texts: readonly string[]): string {
-  const more = texts.length - NAMED_MAX;
-  return [...texts.slice(0, NAMED_MAX), ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+  const more = texts.length - LISTED_LINKS_MAX;
+  return [...texts.slice(0, LISTED_LINKS_MAX), ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }

@@ -20,6 +20,7 @@ export function nodeStateOf({
     acceptsClients: state === 'serves' || state === 'ready',
     memoryPressure: 'normal',
     disks: [],
+    // `unheard` lists the peers whose brokers this node does not reach.
     unreachablePeers: unheard.map((nodeId) => ({ nodeId, port: 'broker' })),
     isHealthy: !state.startsWith('not ready'),
   };

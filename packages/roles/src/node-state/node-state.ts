@@ -25,7 +25,10 @@ export const NodeState = z.object({
   slowPeers: z.array(z.number()).optional(),
   /** The result of the health checks. Periodic probes omit it, because the checks cost reads and writes. */
   isHealthy: z.boolean().optional(),
-  /** See setting-digests.ts. Only a running broker sends them, and only to a peer's probe. */
+  /**
+   * Hashes of the broker's settings, which peers compare with theirs (setting-digests.ts). Only a running broker sends
+   * them, and only to a peer's probe.
+   */
   settingDigests: z.string().optional(),
   /** Whether the broker writes a SettingsRecord, which 0.7.0 does not. Sent with the digests. */
   recordsSettings: z.boolean().optional(),
@@ -38,7 +41,7 @@ export function canTakeClients(state: NodeState): boolean {
   return !isCutOffStandby(state) && state.memoryPressure !== 'critical' && state.isHealthy !== false;
 }
 
-/** A broker cannot join while it cannot reach one of the others. */
+/** Whether the node is on standby and cannot reach another broker, which keeps it from becoming active. */
 export const isCutOffStandby = ({ phase, unreachablePeers }: NodeState): boolean =>
   phase === 'standby' && unreachablePeers.some(({ port }) => port === 'broker');
 
