@@ -37,8 +37,8 @@ function describeKept({ path, row, after, tableBefore, tableAfter }: ClassifiedC
   // Only a table with a filter declares a queue. Without one, it sets the options of a share group.
   const wasQueue = tableBefore?.['filter'] !== undefined;
   const isQueue = tableAfter?.['filter'] !== undefined;
-  const { resetBy: resetFlag, followsTable: isResetByOmission } = row;
-  if (resetFlag === undefined || after !== undefined || (isResetByOmission && isQueue)) return undefined;
+  const { resetFlag, resetsWhenOmitted } = row;
+  if (resetFlag === undefined || after !== undefined || (resetsWhenOmitted && isQueue)) return undefined;
   const keeper = wasQueue ? 'the queue' : 'an existing queue of this name';
   return `${settingKey(path.join('.'), 'current')} is omitted, so ${keeper} keeps its value. To reset it, run \`queues add ${shellQuoted(path[1] ?? '')} ${resetFlag}\`.`;
 }

@@ -62,9 +62,9 @@ export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   /** The setting determines the username, or the rules of a login. */
   readonly supplies?: 'username' | 'rules';
   /** For a queue option: the flag and value with which the command `queues add` resets it. */
-  readonly resetBy?: string;
+  readonly resetFlag?: string;
   /** For a queue option: omitting it resets it, if `[queues.NAME]` has a filter. Otherwise, it keeps its value. */
-  readonly followsTable?: true;
+  readonly resetsWhenOmitted?: true;
 }
 
 /** The settings and tables that decide who may connect, and what a client may do. */
@@ -260,18 +260,18 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'mqtt.cluster.message_shards': onReload({ isPermanent: raised }),
 
   'queues.NAME.filter': onReload(IN_NEW_TABLE),
-  'queues.NAME.strategy': onReload({ ...IN_NEW_TABLE, resetBy: '--strategy off', followsTable: true }),
-  'queues.NAME.max_deliveries': onReload({ ...IN_NEW_TABLE, resetBy: '--max-deliveries 10' }),
-  'queues.NAME.retry_delay_ms': onReload({ harmless: isSet, resetBy: '--retry-delay 1s' }),
-  'queues.NAME.ack_timeout_ms': onReload({ ...IN_NEW_TABLE, resetBy: '--ack-timeout off', followsTable: true }),
+  'queues.NAME.strategy': onReload({ ...IN_NEW_TABLE, resetFlag: '--strategy off', resetsWhenOmitted: true }),
+  'queues.NAME.max_deliveries': onReload({ ...IN_NEW_TABLE, resetFlag: '--max-deliveries 10' }),
+  'queues.NAME.retry_delay_ms': onReload({ harmless: isSet, resetFlag: '--retry-delay 1s' }),
+  'queues.NAME.ack_timeout_ms': onReload({ ...IN_NEW_TABLE, resetFlag: '--ack-timeout off', resetsWhenOmitted: true }),
   'queues.NAME.consumers': onReload({
     deletes: all(isShareGroup, isSet, either(not(wasSet), losesItem())),
     unprotects: all(omitted, ({ tableBefore: queue }) => queue?.['filter'] === undefined),
-    resetBy: '--any-consumer',
+    resetFlag: '--any-consumer',
   }),
-  'queues.NAME.job_properties': onReload({ harmless: isSet, resetBy: '--job-properties off' }),
-  'queues.NAME.parallel_dispatch': onReload({ ...IN_NEW_TABLE, resetBy: '--parallel-dispatch off' }),
-  'queues.NAME.max_inflight': onReload({ harmless: isSet, resetBy: '--max-inflight off', followsTable: true }),
+  'queues.NAME.job_properties': onReload({ harmless: isSet, resetFlag: '--job-properties off' }),
+  'queues.NAME.parallel_dispatch': onReload({ ...IN_NEW_TABLE, resetFlag: '--parallel-dispatch off' }),
+  'queues.NAME.max_inflight': onReload({ harmless: isSet, resetFlag: '--max-inflight off', resetsWhenOmitted: true }),
 
   'quotas.NAME.users': onReload(IN_NEW_TABLE),
   'quotas.NAME.except': onReload(IN_NEW_TABLE),

@@ -87,7 +87,7 @@ it.each<[[Port, Port], [Port, Port], string, number]>([
 ])('gRPC and direct change from %j to %j: %s after %i ms', async (before, [grpc, direct], outcome, ms) => {
   const { clock, ports, selector, dial } = peerWith(...before);
   await dial();
-  await Promise.all([selector.checkUnusedPort(), clock.advanceAndSettle(1_000)]);
+  await Promise.all([selector.probeUnusedLink(), clock.advanceAndSettle(1_000)]);
   Object.assign(ports, { grpc, direct });
   expect(await dial()).toEqual([outcome, ms]);
 });

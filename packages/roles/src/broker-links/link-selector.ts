@@ -100,7 +100,7 @@ export class LinkSelector {
    * Checks whether a firewall blocks the unused link's port, so that a later failover need not wait for that port to
    * time out.
    */
-  async checkUnusedPort(): Promise<void> {
+  async probeUnusedLink(): Promise<void> {
     const unused = this.#otherThan(this.#firstToDial);
     this.#blockedLink = (await unused?.accepts()) ? undefined : unused;
   }

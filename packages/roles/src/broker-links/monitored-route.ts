@@ -121,7 +121,7 @@ export class MonitoredRoute implements PeerRoute {
     if (this.status.isBlocked) log.info(`this node can connect to the broker of node ${node} again`);
     this.#failedProbes = 0;
     // Also learn whether the port of the other link is blocked, so that a failover need not wait for it.
-    await this.#selector.checkUnusedPort();
+    await this.#selector.probeUnusedLink();
     return true;
   }
 }

@@ -23,7 +23,7 @@ import {
   readClusterId,
   recordJoinedNode,
 } from './joined-nodes.js';
-import { describeAmbiguousName, describeProbes, hasSeveralResponders, leadsTo, type Probe } from './probes.js';
+import { describeAmbiguousName, describeProbes, hasSeveralResponders, reachesProcess, type Probe } from './probes.js';
 import { type DirectoryState, isOfCluster, type Standing, standingOf } from './standing.js';
 import {
   type Answers,
@@ -95,7 +95,7 @@ interface Search {
  */
 export async function findAssignment(node: JoiningNode, environment: JoinEnvironment): Promise<Attempt> {
   const probes = await Promise.all(node.record.list.map((address) => environment.probe(address)));
-  const entry = probes.find((probe) => leadsTo(probe, node.processId) && !hasSeveralResponders(probe))?.address;
+  const entry = probes.find((probe) => reachesProcess(probe, node.processId) && !hasSeveralResponders(probe))?.address;
   const silent = probes.filter(({ standing }) => standing === undefined);
   const attempt = await attemptByDirectoryState({ node, environment, probes, silent, entry });
   const advice = silent.flatMap(({ bindAdvice }) => bindAdvice ?? []).join('; ');
@@ -206,7 +206,7 @@ function whyEntryIsUnusable({ node, probes, entry }: Search, { members }: Member
   const wantsMeta = node.roles.includes('meta');
   if (wantsMeta && entry !== undefined && isLocalOnly(entry, addresses))
     return `a corrected join: it lists this node as ${entry}, at which ${addresses.join(', ')} cannot reach it`;
-  const shared = probes.find((probe) => hasSeveralResponders(probe) && leadsTo(probe, node.processId));
+  const shared = probes.find((probe) => hasSeveralResponders(probe) && reachesProcess(probe, node.processId));
   if (shared === undefined || entry !== undefined) return undefined;
   const mayReplaceVoter = wantsMeta && members.some(({ progress }) => progress === undefined);
   return mayReplaceVoter || addresses.includes(shared.address) ? describeAmbiguousName(shared) : undefined;

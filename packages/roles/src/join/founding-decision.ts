@@ -4,7 +4,13 @@
 // belongs to no cluster. So a partition, a stopped node or a mistyped list can delay a cluster, but never create a
 // second one.
 
-import { describeAmbiguousName, hasSeveralResponders, leadsTo, type Probe, unansweredAddressesOf } from './probes.js';
+import {
+  describeAmbiguousName,
+  hasSeveralResponders,
+  reachesProcess,
+  type Probe,
+  unansweredAddressesOf,
+} from './probes.js';
 import type { Standing } from './standing.js';
 
 export type Decision =
@@ -48,7 +54,7 @@ function obstacleAt(
 ): string | undefined {
   const { address, standing, error } = probe;
   if (standing === undefined) return `${address}: ${error}`;
-  if (hasSeveralResponders(probe) && probes.some((one) => leadsTo(one, own.processId)))
+  if (hasSeveralResponders(probe) && probes.some((one) => reachesProcess(one, own.processId)))
     return describeAmbiguousName(probe);
   const first = probes.find((other) => other.standing?.processId === standing.processId)?.address;
   if (first !== address) return `${address}, which is the same node as ${first}: list each node once`;

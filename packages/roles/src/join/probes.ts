@@ -28,7 +28,7 @@ export function respondersOf({ standing, targets = [] }: Probe): Standing[] {
 }
 
 /** Whether this process responds at the entry, or at one of its IP addresses. */
-export const leadsTo = (probe: Probe, processId: string): boolean =>
+export const reachesProcess = (probe: Probe, processId: string): boolean =>
   respondersOf(probe).some((one) => one.processId === processId);
 
 /** Whether the name resolves to several nodes, as that of a headless Kubernetes Service does. */
