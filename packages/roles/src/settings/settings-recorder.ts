@@ -50,11 +50,8 @@ export class SettingsRecorder {
     this.#deps = deps;
   }
 
-  /**
-   * Makes the next write() store this node's settings for inheritance again. Another broker has deleted that key,
-   * because its own file has no shared settings any more.
-   */
-  onSuppliedAbsent(): void {
+  /** Makes the next write() store the inheritable settings again, which another broker may have deleted or replaced. */
+  supplyAgain(): void {
     if (this.#inheritable) this.#inheritable.isWritten = false;
   }
 
@@ -93,7 +90,8 @@ export class SettingsRecorder {
     const row = table.get(nodeId);
     const isRecorded = table.isLoaded && JSON.stringify(record) === row?.entries.settings?.value.toString();
     // A broker that cannot start must not overwrite the inheritable settings, which record the plug-ins that it lacks.
-    const isSupplier = hasFile && settings !== undefined;
+    // Nor must one that defers to the others, because a broker that inherits its `consumers` would apply them.
+    const isSupplier = hasFile && settings !== undefined && deferred.length === 0;
     const then = [
       ...(isRecorded ? [] : [changeOf(keyOf('settings', nodeId), record)]),
       ...(isSupplier && !supplied.isWritten ? [changeOf(SUPPLIED_KEY, supplied.value)] : []),
