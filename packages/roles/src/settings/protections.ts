@@ -3,6 +3,8 @@
 // `supplies`. Pure.
 
 import { isAmong, type LoadedConfig, settingKey } from '@robustmq/node-runtime';
+import { digestOf } from '../node-state/setting-digests.js';
+import type { SettingsRecord } from '../node-state/settings-record.js';
 
 interface Protection {
   /** This name is stored in the metadata, so it must not change. */
@@ -42,19 +44,31 @@ const PROTECTIONS: readonly Protection[] = [
   },
 ];
 
+/** These values admit more than the defaults, so a broker that omits them lacks no protection. */
+const PERMISSIVE: Readonly<Record<string, string>> = {
+  'mqtt.auth.anonymous': 'everywhere',
+  'mqtt.acl.default': 'allow',
+};
+
 export const NOT_INHERITED: readonly string[] = [...PROTECTIONS.map(({ table }) => table), 'bridges'];
 
 /** Names the protections of a file. `keys` are its settings that differ from their defaults. */
 export const suppliedBy = (keys: readonly string[]): string[] =>
   PROTECTIONS.flatMap(({ name, table }) => (keys.some((key) => isAmong(key, [table])) ? name : []));
 
-/** Returns those of another file's protections that `own` lacks. `keys` are the settings of that file, if known. */
-export function lackedBy(own: LoadedConfig, supplies: readonly string[], keys?: readonly string[]): string[] {
+/** Returns those of another file's protections that `own` lacks. `digests` are that file's settings, if known. */
+export function lackedBy(
+  own: LoadedConfig,
+  supplies: readonly string[],
+  digests: SettingsRecord['digests'] = {},
+): string[] {
   const given = [...own.given.keys()].flatMap((key) => [key, settingKey(key, 'current')]);
   const isGiven = (setting: string): boolean => given.some((key) => isAmong(key, [setting]));
+  const isPermissive = (key: string): boolean => key in PERMISSIVE && digests[key] === digestOf(PERMISSIVE[key]);
   const isLacked = ({ name, table, chosenBy }: Protection): boolean => {
     if (!supplies.includes(name) || chosenBy.some(isGiven)) return false;
-    return !isGiven(table) || (keys ?? []).some((key) => isAmong(key, [table]) && !isGiven(key));
+    const keys = Object.keys(digests).filter((key) => isAmong(key, [table]));
+    return keys.length === 0 ? !isGiven(table) : keys.some((key) => !isGiven(key) && !isPermissive(key));
   };
   return PROTECTIONS.filter(isLacked).map(({ name }) => name);
 }

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
+import { describeSettings } from './compare-settings.js';
 import { suppliedBy } from './protections.js';
 import { chooseSource, historyAtStart, lackedWhileServing, type SourceInputs } from './source-choice.js';
 
@@ -9,17 +10,22 @@ interface Case extends Partial<Pick<SourceInputs, 'hasJoined' | 'record'>> {
   readonly supplies?: string[];
   /** The settings in the record of node 1. */
   readonly keys?: string[];
+  /** The same, with their values. */
+  readonly other?: readonly string[];
   readonly isStored?: boolean;
 }
 
-function inputsOf({ set, supplies, keys, isStored, hasJoined = true, record }: Case): SourceInputs {
+function inputsOf({ set, supplies, keys, other, isStored, hasJoined = true, record }: Case): SourceInputs {
   const own = loadConfig({ set });
   const current = { revision: 7, createdAtMs: 0, user: '', text: '', secrets: [], changed: [] };
   const active = { current: isStored ? current : undefined, supplied: supplies && { nodeId: 1, supplies, text: '' } };
   const others = { supplies: new Map(), currentSupplies: new Map(), recorded: [] };
-  if (keys) {
-    const settings = { source: 'own', hasFile: true, digests: Object.fromEntries(keys.map((key) => [key, ''])) };
-    Object.assign(others, { recorded: [{ id: 1, settings }], currentSupplies: new Map([[1, suppliedBy(keys)]]) });
+  const digests = other
+    ? describeSettings(loadConfig({ set: other }).config).digests
+    : keys && Object.fromEntries(keys.map((key) => [key, '']));
+  if (digests) {
+    const recorded = [{ id: 1, settings: { source: 'own', hasFile: true, digests } }];
+    Object.assign(others, { recorded, currentSupplies: new Map([[1, suppliedBy(Object.keys(digests))]]) });
   }
   return { nodeId: 2, hasJoined, record, own, effective: own, active, others };
 }
@@ -55,6 +61,9 @@ it.each<[Case, RegExp]>([
     new RegExp(`accepts no clients.*set ${waiver.split(' ')[0]} = .. in its file`),
   ]),
   [{ keys: ['mqtt.auth.anonymous'], set: [ANONYMOUS] }, /^own$/],
+  [{ other: [ANONYMOUS, 'mqtt.acl.default=allow'], set: ['journal.retention=1d'] }, /^own$/],
+  [{ other: [ANONYMOUS, 'mqtt.auth.password_file=a'], set: ['journal.retention=1d'] }, /accepts no clients/],
+  [{ other: ['mqtt.auth.anonymous=nowhere'], set: ['journal.retention=1d'] }, /accepts no clients/],
   [{ keys: ['mqtt.auth.http.url', 'mqtt.auth.http.timeout'], set: ['mqtt.auth.password_file=a'] }, /^own$/],
   [{ keys: ['mqtt.acl.default'], set: ['mqtt.acl.subscriptions=whole'] }, /accepts no clients/],
   [{ ...RULES, keys: ['journal.retention'], set: [ANONYMOUS] }, /^own$/],

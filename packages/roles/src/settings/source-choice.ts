@@ -135,7 +135,7 @@ function lackedByFile(loaded: LoadedConfig, inputs: SourceInputs): Lack | undefi
   const files = recorded.some(({ settings }) => settings.hasFile) ? currentSupplies : withLastFile(supplies, inputs);
   return lackAmong(files, (names, node) => {
     const record = recorded.find(({ id }) => id === node)?.settings;
-    return lackedBy(loaded, names, record?.source === 'own' ? Object.keys(record.digests) : undefined);
+    return lackedBy(loaded, names, record?.source === 'own' ? record.digests : undefined);
   });
 }
 
