@@ -1,13 +1,19 @@
 // The parts of the configuration that only the server needs.
 
+// Finds the risks of changing the cluster settings.
 export { assessChanges } from './assess-changes.js';
+// classifyChanges() pairs each changed setting with its row of SETTING_TABLE. overriddenEdits() lists the operator's
+// local edits that the cluster's settings override.
 export { type ClassifiedChange, classifyChanges, overriddenEdits } from './changed-settings.js';
+// Adds to the NODE_OPTIONS variable of Node.js.
 export { withNodeOptions } from './config/environment.js';
 export { exportSettings } from './config/export-settings.js';
 export { printToml } from './config/print-config.js';
 export { allSettings, settingAt } from './config/schema-key-tree.js';
+// rowOf() returns a setting's row of SETTING_TABLE.
 export { isClusterSetting, reloadableSettings, rowOf } from './config/setting-owners.js';
 export { ACCESS_SETTINGS, type Risk, SETTING_TABLE } from './config/setting-table.js';
+// The "shared file" is the configuration file that is stored in the cluster, for all nodes.
 export { checkFileToStore, readSharedFile, withMessageShards } from './config/shared-file.js';
 export { parseFileContents } from './config/sources.js';
 export { CredentialMismatch } from './errors.js';

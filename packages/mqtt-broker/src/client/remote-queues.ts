@@ -1,6 +1,6 @@
 // Joins workers to the queues of a server. A worker's membership in a queue is one connection with a clean session,
-// whose Receive Maximum is the worker's concurrency. It never stops reading, so its keep alive does not depend on the
-// jobs.
+// whose Receive Maximum is the worker's concurrency. The connection never stops reading from its socket, so it sees the
+// responses to its pings however long the jobs take.
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -29,6 +29,7 @@ import { refusal, type ServerConnection, type ServerConnector } from './server-c
 
 /** The ping interval. An unreachable broker is noticed within 1.5 intervals. */
 const PING_SECONDS = 12;
+/** The warning for a renewed token that expires no later than the old one. */
 const TOKEN_NOT_RENEWED =
   "the renewal of a worker's token has gained no time, and its expiry aborts the running jobs: let the password function fetch a new token a minute before the cached one expires";
 
@@ -41,15 +42,18 @@ interface RemoteQueuesDeps {
 export class RemoteQueues implements QueueHost {
   readonly #connector: ServerConnector;
   readonly #logger: Logger;
-  readonly #log: RateLimitedLog;
+  readonly #rateLimitedLog: RateLimitedLog;
   #hasWarnedOfExpiry = false;
-  /** A worker keeps its client id, so that it takes over a connection whose end the server has not noticed. */
+  /**
+   * The client id of each worker, keyed by the worker's own QueueName object. A worker keeps its id, so that it takes
+   * over a connection whose end the server has not noticed.
+   */
   readonly #clientIds = new WeakMap<QueueName, string>();
 
   constructor({ clock, logger, connector }: RemoteQueuesDeps) {
     this.#connector = connector;
     this.#logger = logger;
-    this.#log = new RateLimitedLog(clock, logger, { level: 'warn' });
+    this.#rateLimitedLog = new RateLimitedLog(clock, logger, { level: 'warn' });
   }
 
   /** An operator declares the queue, so this only checks its name. Errors: INVALID_OPTION. */
@@ -64,7 +68,7 @@ export class RemoteQueues implements QueueHost {
   }
 
   join(queue: QueueName, runner: JobRunner, onCreated: (membership: Membership) => void): Promise<void> {
-    const membership = new RemoteMembership(queue, runner, this.#log);
+    const membership = new RemoteMembership(queue, runner, this.#rateLimitedLog);
     onCreated(membership);
     const clientId = this.#clientIds.get(queue) ?? `worker-${randomBytes(8).toString('hex')}`;
     this.#clientIds.set(queue, clientId);
@@ -76,7 +80,7 @@ export class RemoteQueues implements QueueHost {
   #renewalEventsOf({ group }: QueueName): RenewalEvents {
     return {
       onFailure: (error) =>
-        this.#log.log({ queue: group }, `the worker's login was not renewed: ${errorMessage(error)}`),
+        this.#rateLimitedLog.log({ queue: group }, `the worker's login was not renewed: ${errorMessage(error)}`),
       onExpiring: () => {
         if (!this.#hasWarnedOfExpiry) this.#logger.warn({ queue: group }, TOKEN_NOT_RENEWED);
         this.#hasWarnedOfExpiry = true;
@@ -101,7 +105,7 @@ class RemoteMembership implements Membership {
   });
   readonly #queue: QueueName;
   readonly #runner: JobRunner;
-  readonly #log: RateLimitedLog;
+  readonly #rateLimitedLog: RateLimitedLog;
   readonly #connecting = new AbortController();
   #connection: ServerConnection | undefined;
   #state: 'joining' | 'member' | 'leaving' | 'ended' = 'joining';
@@ -109,7 +113,7 @@ class RemoteMembership implements Membership {
   constructor(queue: QueueName, runner: JobRunner, log: RateLimitedLog) {
     this.#queue = queue;
     this.#runner = runner;
-    this.#log = log;
+    this.#rateLimitedLog = log;
   }
 
   async join(connector: ServerConnector, { clientId, renewal, onRefused }: JoinOptions): Promise<void> {
@@ -138,7 +142,7 @@ class RemoteMembership implements Membership {
     if (this.#state === 'joining') this.#state = 'member';
     const limit = Number(userProperty(suback.properties, MAX_INFLIGHT));
     if (limit < concurrency)
-      this.#log.log(
+      this.#rateLimitedLog.log(
         { queue: this.#queue.group },
         `the worker runs only ${limit} jobs at once, although its concurrency is ${concurrency}: raise the queue's max_inflight`,
       );
@@ -181,13 +185,18 @@ class RemoteMembership implements Membership {
   #onJob({ topicName, payload, qos, packetId, properties }: PublishPacket): void {
     if (this.#state === 'leaving' || this.#state === 'ended') return;
     if (qos === 0 && this.#runner.isCongested) {
-      this.#log.log({ queue: this.#queue.group }, 'the worker is too slow, and drops QoS 0 messages: publish at QoS 1');
+      this.#rateLimitedLog.log(
+        { queue: this.#queue.group },
+        'the worker is too slow, and drops QoS 0 messages: publish at QoS 1',
+      );
       return;
     }
     const { userProperties: all = [], messageExpiryInterval: _, correlationData, ...others } = properties ?? {};
     // At QoS 1, the server has appended JOB_PROPERTIES to the publisher's user properties.
     const publisherPropertyCount = qos === 0 ? all.length : all.length - JOB_PROPERTIES.length;
-    const [id = randomUUID(), attempt = 1, timeoutMs = 0] = all.slice(publisherPropertyCount).map(([, value]) => value);
+    const jobValues = all.slice(publisherPropertyCount).map(([, value]) => value);
+    // In the order of JOB_PROPERTIES. The defaults are for QoS 0, which has none of them.
+    const [id = randomUUID(), attempt = 1, timeoutMs = 0] = jobValues;
     const publisherProperties = {
       ...others,
       ...(correlationData && { correlationData: Buffer.from(correlationData) }),
@@ -199,7 +208,7 @@ class RemoteMembership implements Membership {
         payload: Buffer.from(payload), // it is a view of the socket's buffer
         qos: qos === 0 ? 0 : 1,
         properties: Object.keys(publisherProperties).length > 0 ? publisherProperties : undefined,
-        publisherId: '',
+        publisherId: '', // unknown: a PUBLISH packet does not name its publisher
       },
       id,
       attempt: Number(attempt),
@@ -208,6 +217,7 @@ class RemoteMembership implements Membership {
     });
   }
 
+  /** `rejection.handler` is the way in which the handler failed: `retryable` or `permanent`. */
   #acknowledge(packetId: number, rejection: Rejection | undefined): void {
     if (rejection === undefined) this.#connection?.acknowledge(packetId);
     else this.#connection?.reject(packetId, WORKER_CODES[rejection.handler ?? 'retryable'], rejection.text);

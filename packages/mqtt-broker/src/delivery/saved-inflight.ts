@@ -6,7 +6,7 @@ import type { UnreadRange } from '../log/unread-offset-tracker.js';
 
 /** The replay (a subscription that reads a stream from an earlier point) that has sent a message. */
 export interface ReplayProgress {
-  /** The number of its subscription. */
+  /** The broker's internal number for the replay subscription, not an MQTT Subscription Identifier. */
   readonly subscription: number;
   /** Its next unsent offset. */
   readonly position: number;
@@ -17,16 +17,20 @@ export interface SavedDelivery {
   readonly packetId: number;
   /** The shard and offset of the message. */
   readonly at: StoredAt;
-  /** The replay that sent it, or `ended` if that replay is gone. Undefined for a message of a plain subscription. */
+  /** The replay that sent it, or `ended` if that replay is gone. Undefined if no replay sent it. */
   readonly replay?: ReplayProgress | 'ended' | undefined;
 }
 
 export interface SavedInflight {
   readonly nextPacketId: number;
-  /** Ids without a saved message that the client may still acknowledge. */
+  /**
+   * Packet ids to skip when new ones are allocated: their messages are not saved, but the client may still acknowledge
+   * them.
+   */
   readonly skippedIds: readonly number[];
   /**
-   * The first unread offset of each shard. Every earlier message of the plain subscriptions is in flight or settled.
+   * The first unread offset of each shard. Every earlier message of the session's own subscriptions, apart from
+   * replays, is in flight or settled.
    */
   readonly firstUnread: readonly number[];
   readonly deliveries: readonly SavedDelivery[];
@@ -47,8 +51,12 @@ export function unreadParts(ranges: readonly UnreadRange[], saved: SavedInflight
  */
 export function truncateSaved(saved: SavedInflight, ends: readonly number[]): SavedInflight {
   const capped = (offset: number, shard: number): number => Math.min(offset, ends[shard] ?? 0);
-  const isLost = ({ at, replay }: SavedDelivery): boolean =>
-    (typeof replay === 'object' ? replay.position : at.offset + 1) > (ends[at.shard] ?? 0);
+  const isLost = ({ at, replay }: SavedDelivery): boolean => {
+    const logEnd = ends[at.shard] ?? 0;
+    if (replay === undefined || replay === 'ended') return at.offset >= logEnd;
+    // The delivery also holds the replay's next offset, which is invalid if it lies beyond the log end.
+    return replay.position > logEnd;
+  };
   const lost = saved.deliveries.filter(isLost);
   if (lost.length === 0 && saved.firstUnread.every((offset, shard) => offset === capped(offset, shard))) return saved;
   return {

@@ -2,10 +2,15 @@
 // lost its connection. It is redelivered with few other messages, so that the next lost connection narrows down the
 // cause.
 //
-//   - A suspect is sent once the member has fewer than `batchMax` messages in flight. While it runs, that limit stays.
-//   - The wait and the limit together last at most `isolationMs`, because any job may run for hours.
-//   - A message that is still in flight after one such wait does not delay the next suspect again. A suspect that runs
-//     beside such messages cannot be singled out anyway, so it sets no limit.
+// An Assignment is a message given to a member. That of a suspect has two limits in its `monitoring` field: `batchMax`,
+// the most messages that the member may have in flight including the suspect, and `isolationMs`.
+//
+//   - A suspect waits until the member has fewer than `batchMax` messages in flight. While the suspect is in flight,
+//     the member stays limited to `batchMax`.
+//   - Any job may run for hours, and must not block the member for that long. So `isolationMs` after the suspect began
+//     to wait, it is sent anyway, and the member is no longer limited.
+//   - Suspects wait for each message for at most `isolationMs` in total, so a long job does not delay every suspect. A
+//     suspect that is sent beside too many such jobs cannot be singled out anyway, so it does not limit the member.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Assignment } from '../delivery/delivery-interfaces.js';
@@ -30,8 +35,12 @@ export class SuspectIsolation {
     this.#onExpired = onExpired;
   }
 
-  /** Returns whether the suspect may be sent beside these messages. */
+  /**
+   * Makes this the next suspect to send, starts or continues its wait, and returns whether it may be sent beside these
+   * messages. Sets a timer that calls `onExpired` when the wait for one of them runs out.
+   */
   admits(suspect: Assignment, inflight: Iterable<Assignment>): boolean {
+    // Without `batchMax`, the message waits for nothing. Without `isolationMs`, its wait has no time limit.
     const { batchMax = UNLIMITED, isolationMs = UNLIMITED } = suspect.monitoring ?? {};
     const nowMs = this.#clock.now();
     if (this.#next?.suspect !== suspect) this.#next = { suspect, untilMs: nowMs + isolationMs };
@@ -49,6 +58,7 @@ export class SuspectIsolation {
   /** `inflight` is the number of the member's messages in flight, including this one. */
   onSent(assignment: Assignment, inflight: number): void {
     if (this.#next?.suspect !== assignment) return;
+    // Without `batchMax`, the message is never isolated. Without `isolationMs`, it is not backdated below.
     const { batchMax = 0, isolationMs = 0 } = assignment.monitoring ?? {};
     const isIsolated = inflight <= batchMax;
     if (isIsolated) this.#isolatedUntilMs.set(assignment, this.#next.untilMs);

@@ -18,11 +18,14 @@ export const topics = z
       z.array(z.string()).max(100).prefault(['nodered*']),
       'The ids of clients that cannot handle several Subscription Identifiers in one message; * matches any text. For them, a message that matches several identifiers carries none. The default matches the ids that Node-RED generates.',
     ),
+    // The list syntax of earlier releases. Each entry is converted to a `[streams.NAME]` table (earlier-lists.ts).
     streams: setting(z.array(z.string()).max(64).prefault([]), 'The earlier form of streams.'),
+    // A topic's limit is its longest allowed silence. Without `silent=`, it is learned from the gaps between messages.
     watch: setting(
       z.array(z.string()).max(256).prefault(['#']),
       'Topics that raise an alarm below $silent/ when they stop. "sensors/#" learns the limit of each topic, and "freezer/# silent=10m" sets it (1s to 30d). "lab/# silent=off" excludes topics. Other filters must not overlap, except that a plain "#" stands for all other topics. An empty list turns the feature off.',
     ),
+    // The list syntax of earlier releases. Each entry is converted to a `[queues.NAME]` table.
     share_groups: setting(z.array(z.string()).max(2000).prefault([]), 'The earlier form of queues.'),
     ...settingsOf(BROKER_OPTIONS['mqtt.topics']),
   })

@@ -20,10 +20,12 @@ interface NameUse {
 
 const ignore = (): void => {};
 
-function namedIn(assignment: Assignment): NameUse[] {
+/** Returns the names that the operator chose in this assignment. */
+function nameUsesOf(assignment: Assignment): NameUse[] {
   const { path } = assignment;
   const key = path.join('.');
-  if (EARLIER_LISTS.has(key)) return expandList(assignment, { warn: ignore, refuse: ignore }).flatMap(namedIn);
+  // A list in the syntax of earlier releases names one table in each entry.
+  if (EARLIER_LISTS.has(key)) return expandList(assignment, { warn: ignore, refuse: ignore }).flatMap(nameUsesOf);
   const at = (depth: number, name: string, isMapKey: boolean): NameUse => ({
     assignment,
     parent: path.slice(0, depth).join('.'),
@@ -31,7 +33,9 @@ function namedIn(assignment: Assignment): NameUse[] {
     depth,
     isMapKey,
   });
+  // A setting of a named table, such as `queues.NAME.filter`.
   if (earlierListOf(key) !== undefined) return [at(path.length - 2, path.at(-2) ?? '', false)];
+  // The keys of a map are either in the path, or in the value if that is an inline table.
   const setting = settingAt(path);
   if (setting?.kind !== 'map') return [];
   const depth = setting.path.length;
@@ -46,8 +50,8 @@ function namedIn(assignment: Assignment): NameUse[] {
 const foldedKey = ({ parent, name }: NameUse): string =>
   `${parent === 'kafka.topics' ? 'streams' : parent}.${foldName(name)}`;
 
-const hasFilter = (table: readonly NameUse[], name: string): boolean =>
-  table.some((one) => one.name === name && one.assignment.path.at(-1) === 'filter');
+const hasFilter = (uses: readonly NameUse[], name: string): boolean =>
+  uses.some((one) => one.name === name && one.assignment.path.at(-1) === 'filter');
 
 /**
  * Returns the assignments of the variables, with each table name replaced by that of the table it refers to. A variable
@@ -61,33 +65,39 @@ export function matchTableNames(
 ): readonly Assignment[] {
   const isVariable = new Set(variables);
   const similar = new Map<string, NameUse[]>();
-  for (const one of [...others, ...variables].flatMap(namedIn))
+  for (const one of [...others, ...variables].flatMap(nameUsesOf))
     similar.set(foldedKey(one), [...(similar.get(foldedKey(one)) ?? []), one]);
   const renamed = new Map<Assignment, Assignment>();
-  for (const all of similar.values()) {
-    const names = new Set(all.map(({ name }) => name));
+  for (const similarUses of similar.values()) {
+    const names = new Set(similarUses.map(({ name }) => name));
     if (names.size === 1) continue;
-    for (const { assignment, parent, name, depth, isMapKey } of all) {
-      const isNamedOutsideVariables = all.some((one) => one.name === name && !isVariable.has(one.assignment));
-      if (isNamedOutsideVariables || name !== name.toLowerCase() || assignment.path[depth] !== name) continue;
+    for (const { assignment, parent, name, depth, isMapKey } of similarUses) {
+      const isNamedOutsideVariables = similarUses.some((one) => one.name === name && !isVariable.has(one.assignment));
+      // Capitals, or a name inside the value, show that the name is spelled exactly as it is meant.
+      const isExactSpelling = name !== name.toLowerCase() || assignment.path[depth] !== name;
+      if (isNamedOutsideVariables || isExactSpelling) continue;
       const otherNames = [...names].filter((other) => other !== name);
       // HTTP ignores the case of a header.
       if (parent.endsWith('.headers') && otherNames.every((other) => other.toLowerCase() === name)) continue;
       const [otherName = ''] = otherNames;
-      const isDeclaration = isMapKey || (hasFilter(all, name) && (parent === 'queues' || hasFilter(all, otherName)));
-      // One source must not have a table in both forms.
-      const isInList = all.some(
+      // A map key declares its entry, and a filter declares a queue or a stream. But a stream's filter completes the
+      // similarly named table if that has none.
+      const isDeclaration =
+        isMapKey || (hasFilter(similarUses, name) && (parent === 'queues' || hasFilter(similarUses, otherName)));
+      // Whether a variable names the table in a list, the syntax of earlier releases. The environment must not set one
+      // table both in a list and by name, which renaming would cause.
+      const isInListVariable = similarUses.some(
         ({ assignment: { form, origin } }) => form === 'earlier' && variables.some((one) => one.origin === origin),
       );
       const why =
         otherNames.length > 1
           ? 'several names match'
-          : isInList
+          : isInListVariable
             ? 'another variable has a list with it'
             : 'it is a declaration of its own';
-      if (otherNames.length === 1 && !isDeclaration && !isInList)
+      if (otherNames.length === 1 && !isDeclaration && !isInListVariable)
         renamed.set(assignment, { ...assignment, path: assignment.path.with(depth, otherName) });
-      else if (!areAllFromOneVariable(all, assignment))
+      else if (!areAllFromOneVariable(similarUses, assignment))
         warn(
           `${assignment.origin} sets ${parent}.${name}, not ${otherNames.map((other) => `${parent}.${other}`).join(' or ')}, because ${why}. To name the other one, use the file or --set`,
         );
@@ -97,6 +107,6 @@ export function matchTableNames(
 }
 
 /** Whether one variable spells out both names, as an inline table can. */
-function areAllFromOneVariable(all: readonly NameUse[], { origin }: Assignment): boolean {
-  return all.every(({ assignment }) => assignment.origin === origin);
+function areAllFromOneVariable(similarUses: readonly NameUse[], { origin }: Assignment): boolean {
+  return similarUses.every(({ assignment }) => assignment.origin === origin);
 }

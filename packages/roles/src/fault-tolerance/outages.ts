@@ -15,7 +15,7 @@ export interface ClusterTopology {
     readonly zone?: string | undefined;
     readonly state?: NodeState | undefined;
   }[];
-  /** Absent with an external etcd. */
+  /** Absent with an external etcd. `healthy` lists node ids. */
   readonly metadata?: (Members & { readonly healthy: readonly number[] }) | undefined;
   readonly journal: ReplicaLayout;
   /** Node ids. A standby counts as healthy, because it would take over. */
@@ -32,7 +32,10 @@ export interface Members {
   readonly learners: readonly number[];
 }
 
-/** `voters` and `healthy` are numbers of voters. `unreadable` and `unwritable` list shards. */
+/**
+ * `voters` is the number of voters, and `healthy` the size of the largest group of working voters that all reach each
+ * other. `unreadable` and `unwritable` list shards.
+ */
 export type Outage =
   | { readonly component: 'metadata'; readonly voters: number; readonly healthy: number }
   | { readonly component: 'messages'; readonly unreadable: readonly string[]; readonly unwritable: readonly string[] }
@@ -68,11 +71,13 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
     const candidates = voters.filter((node) => stays(node) && metadata.healthy.includes(node));
     const quorum = quorumOf(voters.length);
     // A voter that reaches a quorum may have too short a log to win. Among fully connected voters, one can always win.
-    const healthy = network.largestClique(candidates);
+    // So an election is certain to succeed only if such a group is a quorum.
+    const connectedCount = network.largestClique(candidates);
+    // The voters that could win, or remain the leader. A leader that is among them needs no election.
     const electable = candidates.filter((node) => network.reachedBy(node, candidates).length >= quorum);
     const current = electable.filter((node) => node === metadata.leader);
-    if (current.length === 0 && healthy < quorum)
-      outages.push({ component: 'metadata', voters: voters.length, healthy });
+    if (current.length === 0 && connectedCount < quorum)
+      outages.push({ component: 'metadata', voters: voters.length, healthy: connectedCount });
     else
       isolatedSets = distinct(
         (current.length > 0 ? current : electable).map((leader) =>
@@ -82,13 +87,15 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
   }
   for (const isolated of isolatedSets) {
     const layout = journal && withoutNodes(journal, isolated);
+    // A disk's `standing` says whether its node is up (`live`) or not (`gone`).
     const journalNodes = nodesOf(layout?.disks.filter(({ standing }) => standing === 'live') ?? []).filter(stays);
     const writers = layout ? possibleWriters(layout, journalNodes, network) : [];
     // For each possible writer of the shards, the nodes that it cannot reach.
     const unreachableSets = distinct(writers.map((writer) => handoverNetwork.cutFrom(writer)));
     for (const unreachable of unreachableSets)
       outages.push(layout && messageOutage(withoutNodes(layout, unreachable), departure));
-    // A broker that reaches most journal nodes makes the shards move to them.
+    // A broker must reach every possible writer. If it reaches most journal nodes, one writer is enough, because the
+    // shards then move to the nodes that it reaches.
     const reachesShards = (node: number) => {
       const reached = network.reachedBy(node, writers).length;
       return (
@@ -96,9 +103,11 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
         (reached > 0 && network.reachedBy(node, journalNodes).length > journalNodes.length / 2)
       );
     };
-    const serves = (node: number) => stays(node) && !isolated.includes(node) && reachesShards(node);
-    if (brokers && brokers.all.length > 0 && !brokers.healthy.some(serves)) outages.push({ component: 'brokers' });
+    const canServeClients = (node: number) => stays(node) && !isolated.includes(node) && reachesShards(node);
+    if (brokers && brokers.all.length > 0 && !brokers.healthy.some(canServeClients))
+      outages.push({ component: 'brokers' });
   }
+  // Report only the first outage of each component, in the order of COMPONENTS.
   return COMPONENTS.flatMap((name) => outages.find((outage) => outage?.component === name) ?? []);
 }
 
@@ -110,9 +119,9 @@ function isolatedUnder(
   leader: number,
   { voters, learners }: Members,
   network: Connectivity,
-  healthy: readonly number[],
+  workingVoters: readonly number[],
 ): number[] {
-  const following = network.reachedBy(leader, healthy);
+  const following = network.reachedBy(leader, workingVoters);
   const isMember = (node: number) => voters.includes(node) || learners.includes(node);
   return network
     .cutFrom(leader)
@@ -121,6 +130,7 @@ function isolatedUnder(
 
 /** Returns the nodes that could write the shards. The journal moves them to the nodes with the fewest broken links. */
 function possibleWriters({ disks }: ReplicaLayout, journalNodes: readonly number[], network: Connectivity): number[] {
+  // A node in the mode `serves` accepts new segments; one in the mode `drains` is live, but gets none.
   const usable = nodesOf(disks.filter(({ mode, full }) => mode === 'serves' && !full)).filter((node) =>
     journalNodes.includes(node),
   );
@@ -131,17 +141,19 @@ function possibleWriters({ disks }: ReplicaLayout, journalNodes: readonly number
 }
 
 function messageOutage(journal: ReplicaLayout, departure: Departure): Outage | undefined {
-  // A relaxed stream is meant to depend on one disk, so it only matters if that disk leaves for good.
-  const sets = journal.sets.filter(({ isRelaxed }) => !isRelaxed || departure.kind === 'removal');
-  const shards = unavailableShards({ ...journal, sets }, departure);
+  // A replica set is the segments that are on the same disks. A stream with relaxed durability is meant to depend on
+  // one disk, so it only matters if that disk leaves for good.
+  const replicaSets = journal.sets.filter(({ isRelaxed }) => !isRelaxed || departure.kind === 'removal');
+  const shards = unavailableShards({ ...journal, sets: replicaSets }, departure);
   return shards.unreadable.length + shards.unwritable.length > 0 ? { component: 'messages', ...shards } : undefined;
 }
 
 /** Returns the layout with the disks of these nodes marked as down. */
 function withoutNodes(journal: ReplicaLayout, nodes: readonly number[]): ReplicaLayout {
   if (nodes.length === 0) return journal;
-  // Clear `leftAlone`, the policy of continuing without the only peer. It applies only if the metadata shows the peer
-  // as down, and a node that is merely cut off may still be live there.
+  // `leftAlone` is set if `twoNodePolicy` is `continue`: one of two journal nodes may go on without the other. Clear
+  // it, because it applies only if the metadata shows the other as down, and a node that is merely cut off may still be
+  // live there.
   const disks = journal.disks.map((disk) =>
     nodes.includes(disk.replica.node) ? { ...disk, standing: 'gone' as const, leftAlone: undefined } : disk,
   );

@@ -1,5 +1,5 @@
-// A node's "standing" is its answer to a node that is looking for its cluster: whether it is empty, is founding a
-// cluster, or belongs to one. It reports only durable state.
+// A node's "standing" is its join status, which it reports to a node that is looking for its cluster: whether it is
+// empty, is founding a cluster, or belongs to one. It reports only durable state.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,19 +11,22 @@ export const STANDING_QUERY = 'standing';
 export const standingSchema = z.object({
   processId: z.string(),
   /**
-   * `founding`: it has taken its position in the list as its id. `agreed`: it has also seen the directories of all
-   * founders, and accepts no others. `member`: it belongs to a cluster, or is not configured with `join`.
+   * `empty`: it has no node id. `founding`: it has taken its position among the `join` addresses as its id. `agreed`:
+   * it has also learned the id (incarnation) of every founder's metadata directory, and accepts no founder with another
+   * directory. `member`: it belongs to a cluster, or is not configured with `join`.
    */
   state: z.enum(['empty', 'founding', 'agreed', 'member']),
   /** The addresses of its `join` setting, sorted. */
   list: z.array(z.string()),
   hasMetaRole: z.boolean(),
   nodeId: z.int().optional(),
-  /** The UUID in the metadata key join/cluster-id. Unlike `raftClusterId`, it survives `recover`. */
+  /** The UUID in the metadata key join/cluster-id. Unlike `raftClusterId`, it survives `robust-server recover`. */
   clusterId: z.string().optional(),
+  /** The id of the Raft cluster, from meta/meta.json. */
   raftClusterId: z.string().optional(),
 });
 
+/** A node's join status. */
 export type Standing = z.output<typeof standingSchema>;
 
 /** The files of a data directory that matter before the node starts. */
@@ -36,25 +39,26 @@ export interface DirectoryState {
   readonly raft: { readonly isAgreed: boolean; readonly clusterId: string | undefined } | undefined;
 }
 
+/** The addresses of the `join` setting, sorted. */
 export const sortedList = ({ join: list = [] }: Pick<Config, 'join'>): string[] => list.map(formatAddress).sort();
 
 export function standingOf(
   { record, nodeId, raft }: DirectoryState,
   node: Pick<Standing, 'processId' | 'list' | 'hasMetaRole'>,
 ): Standing {
-  const { assignment, cluster_id: clusterId } = record ?? {};
+  const { assignment, cluster_id: joinClusterId } = record ?? {};
   const id = assignment?.node_id ?? nodeId;
   if (id === undefined) return { ...node, state: 'empty' };
-  if (!assignment?.is_founder || clusterId !== undefined || raft?.clusterId !== undefined)
-    return { ...node, state: 'member', nodeId: id, clusterId, raftClusterId: raft?.clusterId };
-  // A founder keeps the list with which it took its id.
+  if (!assignment?.is_founder || joinClusterId !== undefined || raft?.clusterId !== undefined)
+    return { ...node, state: 'member', nodeId: id, clusterId: joinClusterId, raftClusterId: raft?.clusterId };
+  // A founder keeps the `join` addresses with which it took its id.
   const list = Object.values(assignment.peers).sort();
   return { ...node, list, state: raft?.isAgreed ? 'agreed' : 'founding', nodeId: id };
 }
 
 /**
- * Whether that node may belong to this cluster. An unknown cluster id matches, because a node learns it only when it
- * first reaches the metadata with `join`.
+ * Whether the node that reported this status may belong to the cluster in this node's join record. An unknown cluster
+ * id matches, because a node learns the id only once it has reached the metadata while `join` is configured.
  */
 export const isOfCluster = ({ clusterId }: Standing, { cluster_id: own }: JoinRecord): boolean =>
   clusterId === undefined || own === undefined || clusterId === own;
@@ -73,7 +77,8 @@ export async function readRaftIdentity(dataPath: string): Promise<DirectoryState
     const { agreed, cluster_id: clusterId } = JSON.parse(await readFile(join(dataPath, 'meta', 'meta.json'), 'utf8'));
     return { isAgreed: agreed === true, clusterId: typeof clusterId === 'string' ? clusterId : undefined };
   } catch (error) {
-    // A damaged file may have named a cluster. The metadata service reports it.
+    // A damaged file may have held a cluster id, so assume that the founders have agreed. The metadata service reports
+    // the damage.
     const isAbsent = (error as NodeJS.ErrnoException).code === 'ENOENT'; // undefined for a syntax error
     return isAbsent ? undefined : { isAgreed: true, clusterId: undefined };
   }

@@ -10,7 +10,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { type Expectation, keyOf, NODE_KEYS, prefixesDeletedBy } from './node-keys.js';
 import type { NodeRow } from './node-rows.js';
 
-/** How long a node that has announced a restart is expected back. */
+/** How long the announcement of a restart is valid. */
 const RESTART_LEASE_MS = 600_000;
 /**
  * The timeout for recording a shutdown. It allows for a Raft election, but keeps a lost quorum from blocking the
@@ -31,9 +31,15 @@ interface ExpectedNodesDeps {
   readonly log: Pick<Logger, 'warn'>;
   /** The nodes known to have been removed from the metadata cluster. */
   readonly removed: () => readonly number[];
-  /** The under-replicated segments that this node's journal has found. */
+  /**
+   * The number of under-replicated segments that this node's journal has found. The other nodes read it from this
+   * node's expectation key. It is cleared when the node fails, because nobody updates it then.
+   */
   readonly underReplicated?: () => number;
 }
+
+/** The prefixes of the keys that node-keys.ts marks for deletion when a node is no longer expected back. */
+const forgottenPrefixes = (): string[] => prefixesDeletedBy('forget');
 
 const encode = (expectation: Expectation): Buffer => Buffer.from(JSON.stringify(expectation));
 const expectationOf = ({ roles, addresses }: Self): Expectation => ({ roles, address: addresses['grpc'] });
@@ -62,7 +68,9 @@ export class ExpectedNodes {
   async leave({ nodeId, roles }: Pick<Self, 'nodeId' | 'roles'>): Promise<void> {
     const { meta, clock } = this.#deps;
     this.#self = undefined;
-    const keys = [keyOf('expectation', nodeId), ...(roles.includes('meta') ? [] : [keyOf('lastZone', nodeId)])];
+    const keys = [keyOf('expectation', nodeId)];
+    // A metadata member remains a member while it is stopped, so it keeps its zone.
+    if (!roles.includes('meta')) keys.push(keyOf('lastZone', nodeId));
     const { signal, end } = limitedSignal({ afterMs: LEAVE_MS_MAX, clock });
     await Promise.allSettled(keys.map((key) => meta.delete({ key }, { signal })));
     end();
@@ -90,7 +98,7 @@ export class ExpectedNodes {
       else if (expectation && expectation.silentSince === undefined)
         await this.#replace(row, { ...expectation, underReplicated: undefined, silentSince: clock.wallTime() });
     }
-    // This also restores the key of a node that an operator forgot during a partition.
+    // This also restores this node's key if an operator ran `nodes forget` on it during a partition.
     const own = rows.find(({ id, state }) => id === this.#self?.nodeId && state === 'active');
     if (own === undefined || this.#self === undefined) return;
     const current = { ...expectationOf(this.#self), underReplicated: this.#deps.underReplicated?.() || undefined };
@@ -110,7 +118,10 @@ export class ExpectedNodes {
   }
 }
 
-/** Records that a node is about to stop, and is expected back. Errors: MetaError. */
+/**
+ * Announces that a node is about to stop and will return. This is a key of its own, apart from the expectation key,
+ * which says that the node should be running now. Errors: MetaError.
+ */
 export async function expectRestart(meta: MetaClient, node: Self): Promise<void> {
   const { id: lease } = await meta.grantLease(RESTART_LEASE_MS);
   await meta.put(keyOf('restart', node.nodeId), encode(expectationOf(node)), { lease });
@@ -121,12 +132,12 @@ export async function forgetNode(meta: MetaClient, node: number): Promise<boolea
   const wasExpected = (await meta.get(keyOf('expectation', node))) !== undefined;
   await meta.transact({
     when: [],
-    then: prefixesDeletedBy('forget').map((prefix) => ({ delete: { key: prefix + node } })),
+    then: forgottenPrefixes().map((prefix) => ({ delete: { key: prefix + node } })),
   });
   return wasExpected;
 }
 
 /** Forgets all nodes, including registered ones. Errors: MetaError. */
 export async function forgetAllNodes(meta: MetaClient): Promise<void> {
-  for (const prefix of [NODE_KEYS.registration.prefix, ...prefixesDeletedBy('forget')]) await meta.delete({ prefix });
+  for (const prefix of [NODE_KEYS.registration.prefix, ...forgottenPrefixes()]) await meta.delete({ prefix });
 }

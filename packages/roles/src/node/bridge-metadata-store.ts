@@ -5,6 +5,7 @@
 //   mqtt/bridges/assigned/<name>    the bridge that delivers the queue of a removed bridge
 //   mqtt/bridges/retained/<name>    the time up to which the bridge has forwarded retained messages
 //   mqtt/bridges/lock               held, under a lease, by the node that opens or closes queues
+//   mqtt/bridges-id                 the id from which bridges derive their client ids and checkpoints
 
 import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
 import { LeaseRenewer, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
@@ -15,7 +16,7 @@ import { type BridgesOfNode, decodeBridges, encodeBridges } from '../node-table/
 import { NODE_KEYS } from '../node-table/node-keys.js';
 
 const BRIDGE_NODES = NODE_KEYS.bridges.prefix;
-const CLUSTER_ID = 'mqtt/bridges-id';
+const BRIDGES_ID = 'mqtt/bridges-id';
 const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';
 const LOCK = 'mqtt/bridges/lock';
@@ -59,7 +60,10 @@ export class BridgeMetadataStore implements QueueRecords {
     return [...(await this.#readPrefix(QUEUES)).keys()];
   }
 
-  /** Names the queues that are not closed. Closing removes the target and the filters. */
+  /**
+   * Returns the names of the queues that are open. The record of a closed queue has no filters, and no `target` (the
+   * hash of the settings of the bridge's destination).
+   */
   async openQueues(): Promise<string[]> {
     return [...(await this.#readPrefix(QUEUES))].flatMap(([name, value]) => {
       const { target, filters }: QueueRecord = JSON.parse(value);
@@ -107,14 +111,14 @@ export class BridgeMetadataStore implements QueueRecords {
   }
 
   /**
-   * Stores the bridges of a node. If a removed bridge is configured again, it takes its queue back. With
-   * `keepsOthers`, the bridges that the node had before still keep their queues open.
+   * Stores the bridges of a node. If a removed bridge is configured again, it takes its queue back. With `keepsOthers`,
+   * this node's former bridges stay on record as `unconfigured` (see BridgeEligibility), which keeps their queues open.
    */
   async configure(node: number, bridges: BridgesOfNode, { keepsOthers = false } = {}): Promise<void> {
     const key = `${BRIDGE_NODES}${node}`;
     const before = String((await this.#meta.get(key))?.value ?? '');
-    const others = [...decodeBridges(before).keys()].filter((name) => keepsOthers && !bridges.has(name));
-    const value = encodeBridges(new Map([...bridges, ...others.map((name) => [name, 'unconfigured'] as const)]));
+    const formerNames = [...decodeBridges(before).keys()].filter((name) => keepsOthers && !bridges.has(name));
+    const value = encodeBridges(new Map([...bridges, ...formerNames.map((name) => [name, 'unconfigured'] as const)]));
     if (value === before) return;
     await (value === '' ? this.#meta.delete({ key }) : this.#meta.put(key, Buffer.from(value)));
     for (const name of (await this.assignments()).keys())
@@ -122,15 +126,16 @@ export class BridgeMetadataStore implements QueueRecords {
   }
 
   /**
-   * Forgets which nodes have bridges, and the cluster id from which bridges derive their client ids and checkpoints
-   * (mqtt-broker/src/metadata/cluster-id.ts). Returns the names of all known bridges.
+   * Detaches copied metadata from the bridges of the cluster that it came from. Forgets which nodes have bridges, and
+   * the id from which bridges derive their client ids and checkpoints (mqtt-broker/src/metadata/cluster-id.ts). Returns
+   * the names of all known bridges.
    */
   async disown(): Promise<string[]> {
     const names = [...(await this.configured()).values()].flatMap((bridges) => [...bridges.keys()]);
     names.push(...(await this.names()));
     await this.#meta.transact({
       when: [],
-      then: [{ delete: { prefix: BRIDGE_NODES } }, { delete: { key: CLUSTER_ID } }],
+      then: [{ delete: { prefix: BRIDGE_NODES } }, { delete: { key: BRIDGES_ID } }],
     });
     return names;
   }

@@ -21,7 +21,8 @@ export interface BridgeQueueDeps {
 
 /**
  * Starts queuing messages for these bridges, which must be recorded for this node already. Returns the names of those
- * whose queue could not be updated. The queue of a bridge in which this broker defers keeps its routes.
+ * whose queue could not be updated. If this broker joined with other routes for a bridge than the running brokers have,
+ * it yields to them (contested-settings.ts), and that queue keeps its routes.
  */
 export async function openQueues(
   node: BridgeNode,
@@ -31,7 +32,7 @@ export async function openQueues(
   const deferred = namesIn('bridges', node.settings.deferred ?? []);
   const configured = Object.fromEntries(Object.entries(bridges).filter(([name]) => !deferred.includes(name)));
   if (Object.keys(configured).length === 0) return [];
-  // A node with a full disk gets no lock, and must still start.
+  // Taking the lock is a metadata write, which fails on a full disk. The node must still start, so go on without it.
   await using _lock = await lock(node, deps).catch((error: unknown) => {
     node.log.debug(`the bridge queues are opened without their lock: ${errorMessage(error)}`);
     return undefined;
@@ -64,12 +65,14 @@ export async function closeUnusedQueues(
 /** Errors: MetaError. */
 export async function queueNames({ broker, meta }: BridgeQueueDeps): Promise<string[]> {
   const recorded = await new BridgeMetadataStore(meta).names();
-  // Early releases stored no record of a queue.
+  // Early releases stored no record of a queue. A bridge's queue is a session, so the sessions reveal those queues.
   return broker.cluster === undefined ? [...new Set([...recorded, ...(await sessionNamesAt(broker))])] : recorded;
 }
 
+/** Keeps other nodes from opening and closing queues. A broker that is not clustered takes no lock. */
 async function lock({ clock }: BridgeNode, { broker, meta }: BridgeQueueDeps): Promise<AsyncDisposable | undefined> {
-  return broker.cluster && (await new BridgeMetadataStore(meta).lock(clock));
+  if (broker.cluster === undefined) return undefined;
+  return await new BridgeMetadataStore(meta).lock(clock);
 }
 
 async function applyQueueChanges(

@@ -23,14 +23,18 @@ const SETTING_OF: Readonly<Record<OptionProblem['option'], string | undefined>> 
   listeners: 'mqtt.listeners',
   auth: 'mqtt.auth',
   rules: 'mqtt.acl.rules',
+  // Not an option: a problem that involves several options has no single setting.
   several: undefined,
 };
 
-/** `withheld` names the bridges for which this node lacks a secret or a file. Only their routes are checked. */
+/**
+ * `unrunnableBridges` maps each bridge for which this node lacks a secret or a file to the reason. Only the routes of
+ * those bridges are checked.
+ */
 export async function validateSettings(
   { app, clock }: Pick<Node, 'app' | 'clock'>,
   loaded: LoadedConfig,
-  withheld?: ReadonlyMap<string, string>,
+  unrunnableBridges?: ReadonlyMap<string, string>,
 ): Promise<Finding[]> {
   const { config } = loaded;
   if (!config.roles.includes('broker')) return [];
@@ -41,15 +45,17 @@ export async function validateSettings(
   const onTlsProblem = (message: string): void => void findings.push({ kind: 'unusableTls', message });
   const options = brokerOptions({ app, config, loaded });
   const listeners = [...(options.listeners ?? []), ...kafkaListeners(config)];
+  // `storages` are the backends other than `storage.type` that rules and streams refer to.
   const deps = { clock, logger: warningLogger(warn), onTlsProblem, storages: [...otherStorages(config)] };
   for (const { option, message } of await findOptionProblems({ ...options, listeners }, deps))
     refuse(SETTING_OF[option], message);
   try {
+    // The limit itself is not needed: this throws if there are too few file descriptors for it.
     connectionLimit(loaded, nullLogger);
   } catch (error) {
     refuse('mqtt.limits.max_connections', errorMessage(error));
   }
-  await checkBridges(config, withheld).catch((error: unknown) => refuse('bridges', errorMessage(error)));
+  await checkBridges(config, unrunnableBridges).catch((error: unknown) => refuse('bridges', errorMessage(error)));
   for (const warning of [...(await bridgeWarnings(config)), ...kafkaWarnings(config)]) warn(warning);
   return findings;
 }
