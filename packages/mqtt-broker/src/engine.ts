@@ -21,6 +21,7 @@ import type { RetainedStore } from './retained/retained-store.js';
 import type { CursorCommitter } from './session/cursor-committer.js';
 import type { SessionIndex } from './session/subscription-index-types.js';
 import type { ConnectCoordinator } from './session-lifecycle/connect-coordinator.js';
+import type { MetadataWriteTimeout } from './session-lifecycle/metadata-write-timeout.js';
 import type { OrphanSessionAdoption } from './session-lifecycle/migration/orphan-session-adoption.js';
 import type { SessionLifecycle } from './session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from './session-lifecycle/session-registry.js';
@@ -40,6 +41,7 @@ interface EngineDeps {
   readonly cluster: ClusterFacade;
   readonly shutdownWills: ShutdownWills;
   readonly connectCoordinator: ConnectCoordinator;
+  readonly writeTimeout: MetadataWriteTimeout;
   readonly publishPath: PublishPath;
   readonly delayed: DelayedPublisher;
   readonly dispatcher: Dispatcher;
@@ -75,6 +77,11 @@ export class Engine implements SessionEngine {
 
   get stats(): EngineStats {
     return this.#deps.readStats();
+  }
+
+  /** @internal Whether session writes queue up for the metadata service. */
+  get isMetadataBehind(): boolean {
+    return this.#deps.writeTimeout.isBehind;
   }
 
   get cluster(): SessionEngine['cluster'] {

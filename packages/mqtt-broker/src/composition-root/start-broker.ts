@@ -411,7 +411,7 @@ async function openBroker(
   // Cleans up after closed sockets when there is time.
   const closeQueue = new TimeSlicedQueue(clock);
   // Lets the listeners pass on new connections while the logins keep up.
-  const loginPacer = new LoginPacer({ clock, closeQueue });
+  const loginPacer = new LoginPacer({ clock, closeQueue, engine });
   // The memory budget for incoming packets.
   const inboundMemory = new InboundMemoryBudget(clock, payloadLimits.inbound);
   opened.inboundMemory = inboundMemory;

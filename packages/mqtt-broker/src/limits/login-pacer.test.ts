@@ -6,7 +6,8 @@ import { CLAIMS_MAX, CREDITS_MAX, GRANT_CREDITS, LoginAllowance, LoginPacer } fr
 function setUp() {
   const clock = new ManualClock();
   const closeQueue = { length: 0, onEmptied: () => {} };
-  const pacer = new LoginPacer({ clock, closeQueue });
+  const engine = { isMetadataBehind: false };
+  const pacer = new LoginPacer({ clock, closeQueue, engine });
   const allowance = new LoginAllowance(pacer.request);
   /** Takes all credits in each of `turns` event-loop iterations, and returns their number. */
   const admit = async (turns: number, onAdmitted = () => {}) => {
@@ -17,7 +18,7 @@ function setUp() {
     }
     return admitted;
   };
-  return { clock, closeQueue, pacer, admit };
+  return { clock, closeQueue, engine, pacer, admit };
 }
 
 it('admits a batch in every iteration, however many of the clients stay idle', async () => {
@@ -50,4 +51,15 @@ it('lets closed connections go first, because they count toward the connection l
   closeQueue.length = 0;
   closeQueue.onEmptied();
   expect(await admit(11)).toBe(10 * GRANT_CREDITS);
+});
+
+it('admits only a few clients while the metadata is behind', async () => {
+  const { clock, engine, admit } = setUp();
+  engine.isMetadataBehind = true;
+  expect(await admit(10)).toBe(CREDITS_MAX);
+  clock.advance(250);
+  expect(await admit(10)).toBe(GRANT_CREDITS);
+  engine.isMetadataBehind = false;
+  clock.advance(250);
+  expect(await admit(10)).toBe(10 * GRANT_CREDITS);
 });

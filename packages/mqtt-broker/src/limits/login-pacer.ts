@@ -64,6 +64,8 @@ interface LoginPacerDeps {
   readonly clock: Clock;
   /** The closed connections that the broker has yet to process. They count toward its connection limit. */
   readonly closeQueue: Pick<TimeSlicedQueue, 'length' | 'onEmptied'>;
+  /** While the metadata is behind, logins are slow or are refused at once, so their count does not show the overload. */
+  readonly engine: { readonly isMetadataBehind: boolean };
 }
 
 export class LoginPacer {
@@ -99,9 +101,9 @@ export class LoginPacer {
   }
 
   readonly #check = (): void => {
-    const { clock, closeQueue } = this.#deps;
+    const { clock, closeQueue, engine } = this.#deps;
     this.#isScheduled = false;
-    if (closeQueue.length === 0 && this.#claims.count < CLAIMS_MAX) this.#grant();
+    if (closeQueue.length === 0 && this.#claims.count < CLAIMS_MAX && !engine.isMetadataBehind) this.#grant();
     else this.#congestionTimer ??= clock.setTimer(CONGESTED_INTERVAL_MS, () => this.#grant());
   };
 

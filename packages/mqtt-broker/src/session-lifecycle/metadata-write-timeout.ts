@@ -28,6 +28,8 @@ const UNRESPONSIVE_MS_MAX = 1_000;
 const RETRY_MS = 250;
 /** Longer than an election, but only half of the CONNACK timeout that impatient clients use. */
 const CALL_MS_MAX = 5_000;
+/** A longer wait slows the admission of new sockets, long before clients have to be refused. */
+const BEHIND_MS = 1_000;
 
 export class MetadataWriteTimeout {
   readonly #deps: MetadataWriteTimeoutDeps;
@@ -40,6 +42,12 @@ export class MetadataWriteTimeout {
 
   constructor(deps: MetadataWriteTimeoutDeps) {
     this.#deps = deps;
+  }
+
+  /** Whether the metadata service responds, but session writes queue up for it. */
+  get isBehind(): boolean {
+    const { cluster, store } = this.#deps;
+    return store.writeWaitedMs > BEHIND_MS && !cluster.isMetaUnresponsive;
   }
 
   /** Aborts metadata calls that have waited too long. Must be called several times a second. */
