@@ -23,7 +23,7 @@ import {
   readClusterId,
   recordJoinedNode,
 } from './joined-nodes.js';
-import { describeAmbiguousName, describeProbes, hasSeveralResponders, reachesProcess, type Probe } from './probes.js';
+import { describeAmbiguousName, describeProbes, hasSeveralResponders, type Probe, reachesProcess } from './probes.js';
 import { type DirectoryState, isOfCluster, type Standing, standingOf } from './standing.js';
 import {
   type Answers,

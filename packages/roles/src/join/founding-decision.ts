@@ -7,8 +7,8 @@
 import {
   describeAmbiguousName,
   hasSeveralResponders,
-  reachesProcess,
   type Probe,
+  reachesProcess,
   unansweredAddressesOf,
 } from './probes.js';
 import type { Standing } from './standing.js';

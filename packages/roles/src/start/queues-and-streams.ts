@@ -1,9 +1,7 @@
 // Converts the `queues` and `streams` settings to the broker's options. Filters are quoted so that the broker does not
 // warn of suspicious ones again: the loader has already done so, with their source locations.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { QueueOptions, StreamPolicy } from '@robustmq/mqtt-broker';
-import { readQueues, resolveEngineOptions } from '@robustmq/mqtt-broker/internal';
 import type { Config } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { quoteFilter } from '@robustmq/stdx/config-entry';
@@ -32,18 +30,6 @@ export function configuredQueues({ queues }: Config): Record<string, QueueOption
     parallelDispatch: queue.parallel_dispatch === false ? null : queue.parallel_dispatch,
   });
   return Object.fromEntries(Object.entries(queues).map(([name, queue]) => [name, optionsOf(queue)]));
-}
-
-/** Like configuredQueues(), but the named queues keep their stored consumers, if they exist. Errors: MetaError. */
-export async function queuesKeepingConsumers(
-  config: Config,
-  names: readonly string[],
-  meta: MetaClient,
-): Promise<Record<string, QueueOptions>> {
-  const queues = configuredQueues(config);
-  const stored = names.length === 0 ? [] : await readQueues(meta, resolveEngineOptions({}).tenant);
-  for (const { group } of stored) if (names.includes(group)) queues[group] = { ...queues[group], consumers: undefined };
-  return queues;
 }
 
 /**
