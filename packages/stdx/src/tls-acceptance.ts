@@ -21,8 +21,8 @@ export interface AcceptedFiles {
   readonly node?: { readonly key: Buffer; readonly hosts: readonly string[] } | undefined;
 }
 
-/** @internal A certificate that the server presents without its issuer. */
-export interface LoneCertificate {
+/** A certificate that the server presents without its issuer. */
+interface LoneCertificate {
   /** Its position in `certificates`. */
   readonly index: number;
   readonly file: string;

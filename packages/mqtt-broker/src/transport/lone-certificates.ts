@@ -3,8 +3,10 @@
 // which roots its clients trust.
 
 import type { Server, TLSSocket } from 'node:tls';
-import type { LoneCertificate } from '@robustmq/stdx/tls-acceptance';
+import type { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
 import { pskIdentityOf } from './pre-shared-keys.js';
+
+export type LoneCertificate = ReturnType<TlsAcceptance['withLostChain']>[number];
 
 /**
  * How long a rejection counts. A client that rejects the certificate keeps retrying, so an older rejection had another

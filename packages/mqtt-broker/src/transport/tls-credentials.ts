@@ -17,14 +17,14 @@ import { CertificateExpiryWarnings } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
-import { type LoneCertificate, TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
+import { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
 import { type FileStatus, type ReloadOutcome, WatchedFiles } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import { defaultCertificates, type ServerCertificate, selectionWarnings } from './certificate-selection.js';
 import { observeHandshakes, type Verifier } from './client-certificates.js';
 import { type ListenerFiles, loadListenerFiles } from './listener-files.js';
 import { type Handshake, LockoutDetector } from './lockout-detector.js';
-import { type ClientVerdict, observeLoneCertificates } from './lone-certificates.js';
+import { type ClientVerdict, type LoneCertificate, observeLoneCertificates } from './lone-certificates.js';
 import { keyFor, pskContext } from './pre-shared-keys.js';
 import type { OnRevocationList } from './transport.js';
 
