@@ -61,7 +61,7 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     // The password file is gone when the brokers restart, so that none of them can serve.
     for (const { machine } of cluster.nodes) machine.disk.put('/passwords', '');
     await configuration.apply(cluster.node(2), { 'mqtt.auth.password_file': '/passwords' });
-    await stage.reports([cluster.node(1)], /restart nodes 1, 2, 3 for mqtt.auth.password_file/);
+    await stage.reports([cluster.node(1)], /restart nodes 1, 2, 3 for [^;"]*mqtt.auth.password_file/);
     for (const node of cluster.nodes) {
       node.machine.disk.put('/passwords', undefined);
       node.restart('SIGKILL');
