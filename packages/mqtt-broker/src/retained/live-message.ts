@@ -8,7 +8,7 @@ export interface LiveMessage {
   readonly message: OutgoingMessage;
   /** What the session's subscriptions grant for this message, such as the maximum QoS. */
   readonly terms: SubscriptionGrant;
-  /** The shard and offset of the message. Set if it is stored and the session delivers it from its place in the log. */
+  /** The shard and offset of the message. Set if it is stored and the session reads it from the log. */
   readonly at?: StoredAt | undefined;
 }
 

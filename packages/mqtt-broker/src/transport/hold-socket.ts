@@ -26,7 +26,7 @@ export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSock
     read = read === NOTHING ? chunk : Buffer.concat([read, chunk]);
     place.onBytes();
     if (read.length <= READ_BYTES_MAX && !containsPublish(read)) return;
-    // Stop reading. The socket's end then goes unnoticed, so a client that publishes and closes keeps its place.
+    // Stop reading. The socket's end then goes unnoticed, so a client that publishes and closes stays in the queue.
     socket.off('readable', onReadable).on('readable', stayPaused);
     putBack();
   };
