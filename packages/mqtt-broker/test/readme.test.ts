@@ -47,9 +47,6 @@ describe('README.md', () => {
 it('docs/embed.md and docs/testing.md show programs that run', async () => {
   const pages = await Promise.all(['embed', 'testing'].map((page) => programsIn(`../../../docs/${page}.md`)));
   const programs = pages.flat().map(withPackages);
-  const durable = programs.findIndex((program) => program.includes('startJournal'));
-  expect(durable).toBeGreaterThan(0);
-  programs.splice(durable, 1); // run by tests/e2e/src/quick-starts.ts, which has the journal
   const names = (await readdir(new URL('./printed', import.meta.url))).filter((name) => name !== 'access.ts');
   expect(programs.sort()).toEqual((await Promise.all(names.map((name) => fileAsPrinted(`./printed/${name}`)))).sort());
 });

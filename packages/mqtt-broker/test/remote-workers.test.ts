@@ -126,7 +126,7 @@ describe('work()', () => {
     const properties = { contentType: 'text/plain', userProperties: [['customer', '7']] } as const;
     for (const payload of 'abc') await broker.publish({ ...job(payload), properties, messageExpiryInterval: 60 });
     const client = await open();
-    await broker.work('billing', 'orders/#', (job) => client.publish({ ...job, qos: 1 })); // docs/work-queues.md
+    await broker.work('billing', 'orders/#', (job) => client.publish({ ...job, qos: 1 })); // docs/reference/client.md
     for (let i = 0; i < 3; i++) await Promise.all([application.advance('1s'), test.advance('1s')]);
     expect(await broker.queues.get('billing')).toMatchObject({ jobs: { waiting: 0, running: 0, retrying: 0 } });
 

@@ -242,7 +242,7 @@ export function testQuickStarts(project: () => string): void {
   }, 60_000);
 
   it('an embedded broker with a data directory recovers everything after a restart', async () => {
-    const program = anywhere(await programOfGuide('startJournal'));
+    const program = anywhere(await programOfGuide('startJournal', 'docs/reference/embedding.md'));
     expect(await serve(program, async () => {})).toBe('0 retained messages are there\n');
     expect(await serve(program, async () => {})).toBe('1 retained messages are there\n');
   }, 60_000);

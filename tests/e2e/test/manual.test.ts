@@ -53,7 +53,7 @@ const NOT_TYPED = {
   'docs/embed-cluster.md: node app.mjs': 'archive.test.ts runs the program on free ports',
   'docs/embed-cluster.md: npx mqtt': 'its port is fixed',
   'docs/embed-cluster.md: ROBUSTMQ_GRPC': 'it has a placeholder; this file runs decommission on servers',
-  'docs/embed.md: pm2': 'pm2 is no dependency; host-process.test.ts uses node:cluster, as pm2 does',
+  'docs/reference/embedding.md: pm2': 'pm2 is no dependency; host-process.test.ts uses node:cluster, as pm2 does',
   'docs/reference/embedding.md: ROBUSTMQ_GRPC': 'it has a placeholder; this file runs decommission on servers',
   'docs/reference/embedding.md: npx esbuild': 'ecosystem.ts runs the recipe with the esbuild of this repository',
   'docs/reference/embedding.md: mkdir -p dist': 'it is part of that recipe',
@@ -237,10 +237,9 @@ it('Secure: a user over TLS; users, rules and bans', async () => {
   for (const client of ['mosquitto_pub -h', 'npx mqtt pub']) await reader.type('docs/secure.md', client, { own });
   await server.until(/"username":"ann"/);
 
-  const others = commandsIn(root, 'docs/secure.md').filter((line) =>
-    /^robust-server (users|acls|bans|tokens) /.test(line),
-  );
-  for (const command of others) await reader.type('docs/secure.md', command, password);
+  const isAccessCommand = (line: string) => /^robust-server (users|acls|bans|tokens) /.test(line);
+  for (const page of ['docs/secure.md', 'docs/reference/access-rules.md'])
+    for (const command of commandsIn(root, page).filter(isAccessCommand)) await reader.type(page, command, password);
 }, 120_000);
 
 it('Topics: delayed, shared, replayed, Sparkplug', async () => {
@@ -275,8 +274,9 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   await reader.type(page, 'mosquitto_pub');
   expect(await reader.type(page, 'robust-server queues list')).toMatch(/workers +jobs\/# +0 +1 /);
   expect(await reader.type(page, 'robust-server queues show')).toMatch(/Max deliveries +10/);
-  expect(await reader.type(page, 'robust-server queues add')).toContain('was declared');
-  expect(await reader.type(page, 'robust-server queues delete')).toContain('would be deleted');
+  const reference = 'docs/reference/queues.md';
+  expect(await reader.type(reference, 'robust-server queues add')).toContain('was declared');
+  expect(await reader.type(reference, 'robust-server queues delete')).toContain('would be deleted');
   await run('robust-server queues add workers --retry-delay 10ms').ended;
   const failing = connect(`mqtt://127.0.0.1:${ports.mqtt}`, {
     protocolVersion: 5,
@@ -513,9 +513,11 @@ persistence_location ${location}
   await mosquitto.end();
   expect(await reader.type(page, real, { own })).toContain('1 queued message');
   const inContainer = { 'mosquitto.conf': 'config/mosquitto.conf --map /mosquitto/data=volume' };
-  expect(await reader.type(page, 'robust-server import mosquitto', { own: inContainer })).toContain('1 queued message');
+  const reference = 'docs/reference/mosquitto.md';
+  const report = await reader.type(reference, 'robust-server import mosquitto', { own: inContainer });
+  expect(report).toContain('1 queued message');
 
-  await begin(page, 'robust-server start').until(READY);
+  await begin(reference, 'robust-server start').until(READY);
   await run(`${subscribe} -t plant/other -C 1`).until(/queued/);
   await run(`${publish} -V 5 -t office/1 -m denied`).until(/Not authorized/);
   await run('mosquitto_pub -t plant/1 -m anonymous').until(/not authori[sz]ed/);
