@@ -7,6 +7,7 @@ import { checkComments, type HasFile } from './comments.js';
 import { earlierSettingsCheck, messagesOf } from './earlier-settings.js';
 import { checkEnvironment } from './environment.js';
 import type { Finding } from './finding.js';
+import { checkGuide } from './guides.js';
 import { checkMarkdown } from './markdown.js';
 import { type AnchorsAt, anchorsOf, checkPageReferences } from './page-references.js';
 import { SourceFile } from './source-file.js';
@@ -49,6 +50,7 @@ export function checkRepository(root: string): Finding[] {
         .split('\n')
         .flatMap((text, n) => checkSettings({ path, line: n + 1, text })),
     ),
+    ...documents.flatMap((path) => checkGuide(path, read(path))),
     ...documents.flatMap((path) =>
       checkMarkdown(path, read(path), {
         hasFile,

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { checkComments } from '../src/comments.js';
 import { earlierSettingsCheck, messagesOf } from '../src/earlier-settings.js';
 import { checkEnvironment } from '../src/environment.js';
+import { checkGuide } from '../src/guides.js';
 import { checkMarkdown } from '../src/markdown.js';
 import { anchorsOf, checkPageReferences } from '../src/page-references.js';
 import { SourceFile } from '../src/source-file.js';
@@ -97,6 +98,16 @@ it.each([
 ])('earlier-setting: %s', (text, count) => {
   const check = earlierSettingsCheck('{ "^retention_ms$": {} }');
   expect(messagesOf(new SourceFile('apps/a/src/a.tsx', text)).flatMap(check)).toHaveLength(count);
+});
+
+it.each([
+  ['docs/secure.md', [2, 3]],
+  ['docs/cluster.md', []],
+  ['docs/upgrade.md', []],
+  ['docs/reference/shared-settings.md', []],
+])('config-apply: %s', (path, lines) => {
+  const text = 'Run `config check` and `reload`.\nRun `config apply`,\nor `robust-server config\napply FILE`.\n';
+  expect(checkGuide(path, text).map(({ line }) => line)).toEqual(lines);
 });
 
 describe('one assignment per statement', () => {
