@@ -152,6 +152,6 @@ describe('the topic tree', () => {
 
 test.each([
   ['mqtt://127.0.0.1:27200', '-h 127.0.0.1 -p 27200'],
-  ['mqtts://[::1]:8883', '-l mqtts -h ::1 -p 8883'],
-  ['ws://broker.example:8083/mqtt', '-l ws -h broker.example -p 8083 --path /mqtt'],
+  ['mqtt://[::1]:1883', '-h ::1 -p 1883'],
+  ['ws://broker.example:8083/mqtt', undefined],
 ])('the suggested command connects to %p', (url, options) => expect(clientOptions(url)).toBe(options));

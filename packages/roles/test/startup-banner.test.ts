@@ -5,9 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { loadConfig } from '@robustmq/node-runtime';
-import { exampleCommands } from '../src/start/banner-example-commands.js';
 import { bannerLogLines, terminalBanner } from '../src/start/startup-banner.js';
 import { countReplicas, replicationFactorForNewShards } from '../src/status/actual-replica-count.js';
 import { commandOf, suggestedCommand } from '../src/terminal/format-shell-command.js';
@@ -16,29 +14,16 @@ const app = { name: 'robust-server', version: '1.2.3' };
 const environment = { settings: {}, noColor: true, debug: false };
 const load = (set: readonly string[]) => loadConfig({ set, environment });
 
-interface Shown {
-  readonly mqtt?: string;
-  readonly rules?: readonly string[];
-  readonly hasMosquitto?: boolean;
-}
-
-async function nodeWith(set: readonly string[], { mqtt = '[::]:1884', rules = [], hasMosquitto = true }: Shown) {
+function nodeWith(set: readonly string[]) {
   const loaded = load(set);
-  const meta = createMemoryMeta();
-  if (rules.length > 0) await new AccessStore(meta).setRules('10', rules);
-  const node = { app, loaded, config: loaded.config, addresses: new Map([['mqtt', mqtt]]) };
-  const steps = await exampleCommands(node, meta, hasMosquitto);
-  await meta.close();
-  return { ...node, exampleCommands: steps };
+  return { app, loaded, config: loaded.config, addresses: new Map([['mqtt', '[::]:1884']]) };
 }
 
-async function screenOf(set: readonly string[], shown: Shown = {}): Promise<string> {
-  return terminalBanner(await nodeWith(set, shown), { state: 'is ready (0.4 s)' }).join('\n');
-}
+const screenOf = (set: readonly string[]) => terminalBanner(nodeWith(set), { state: 'is ready (0.4 s)' }).join('\n');
 
 describe('The startup banner', () => {
-  it('has nine lines', async () => {
-    expect((await screenOf(['data_path=./data'])).split('\n')).toEqual([
+  it('has nine lines', () => {
+    expect(screenOf(['data_path=./data']).split('\n')).toEqual([
       'robust-server 1.2.3 is ready (0.4 s)',
       '',
       '  Roles       meta, journal, broker',
@@ -46,13 +31,13 @@ describe('The startup banner', () => {
       '  Messages    on disk in ./data, safe from power loss',
       '  Clients     anonymous from this machine; remote clients need a user',
       '  Add a user  robust-server users add NAME',
-      "  Try         mosquitto_sub -p 1884 -t 'hello/#' -v",
-      "              mosquitto_pub -p 1884 -t hello/world -m 'it works'",
+      "  Try         robust-server subscribe 'hello/#'",
+      "              robust-server publish hello/world 'it works'",
     ]);
   });
 
-  it('shows the roles of a node without a broker', async () => {
-    const node = { ...(await nodeWith(['roles=["meta"]'], {})), addresses: new Map([['grpc', '127.0.0.1:1228']]) };
+  it('shows the roles of a node without a broker', () => {
+    const node = { ...nodeWith(['roles=["meta"]']), addresses: new Map([['grpc', '127.0.0.1:1228']]) };
     expect(terminalBanner(node, { state: 'is ready' }).slice(2)).toEqual([
       '  Roles         meta',
       '  Peer address  127.0.0.1:1228',
@@ -60,11 +45,8 @@ describe('The startup banner', () => {
     expect(bannerLogLines(node)[0]).toBe('roles: meta');
   });
 
-  it('wraps text between words on a narrow terminal, and never wraps commands', async () => {
-    const node = await nodeWith(['data_path=./data', 'storage.type=memory'], {
-      mqtt: '[::]:1884',
-      hasMosquitto: false,
-    });
+  it('wraps text between words on a narrow terminal, and never wraps commands', () => {
+    const node = nodeWith(['data_path=./data', 'storage.type=memory']);
     const screen = terminalBanner(node, { state: 'is ready', columns: 40 });
     expect(screen.slice(2)).toEqual([
       '  Roles       meta, journal, broker',
@@ -76,23 +58,23 @@ describe('The startup banner', () => {
       '              machine; remote clients',
       '              need a user',
       '  Add a user  robust-server users add NAME',
-      "  Try         npx mqtt sub -p 1884 -t 'hello/#' -v",
-      "              npx mqtt pub -p 1884 -t hello/world -m 'it works'",
+      "  Try         robust-server subscribe 'hello/#'",
+      "              robust-server publish hello/world 'it works'",
     ]);
   });
 
-  it('fits a terminal of 80 columns', async () => {
-    const screen = await screenOf(['data_path=./data'], { hasMosquitto: false });
+  it('fits a terminal of 80 columns', () => {
+    const screen = screenOf(['data_path=./data']);
     for (const line of screen.split('\n')) expect(line.length).toBeLessThanOrEqual(80);
   });
 
-  it('is logged line by line if there is no terminal', async () => {
-    expect(bannerLogLines(await nodeWith([], {}))).toEqual([
+  it('is logged line by line if there is no terminal', () => {
+    expect(bannerLogLines(nodeWith([]))).toEqual([
       'roles: meta, journal, broker',
       'listening: MQTT at [::]:1884',
       expect.stringMatching(/^storage: on disk in /),
       expect.stringMatching(/^authentication: .*: robust-server users add NAME$/),
-      expect.stringMatching(/^try: mosquitto_sub .* and in another terminal: mosquitto_pub /),
+      expect.stringMatching(/^try: robust-server subscribe .* and in another terminal: robust-server publish /),
     ]);
   });
 
@@ -102,26 +84,18 @@ describe('The startup banner', () => {
     ['redis', ['storage.redis.url=redis://:hidden@h'], /in Redis: acknowledged messages may be lost/],
     ['postgres', ['storage.postgres.url=postgres://u:hidden@h/d'], /in PostgreSQL/],
     ['s3', ['storage.s3.bucket=letters'], /in the bucket letters/],
-  ])('describes the durability of messages in the storage %s', async (type, set, wanted) => {
-    const screen = await screenOf([`storage.type=${type}`, ...set]);
+  ])('describes the durability of messages in the storage %s', (type, set, wanted) => {
+    const screen = screenOf([`storage.type=${type}`, ...set]);
     expect(screen).toMatch(wanted);
     expect(screen).not.toContain('hidden');
   });
 
-  it('includes credentials in client commands if they are required', async () => {
-    expect(await screenOf(['mqtt.auth.anonymous=nowhere'])).toContain('mosquitto_sub -p 1884 -u NAME -P PASSWORD');
-    expect(await screenOf([], { mqtt: '192.0.2.1:1883' })).toContain('mosquitto_sub -h 192.0.2.1 -u NAME -P PASSWORD');
-    expect(await screenOf(['mqtt.auth.anonymous=everywhere'])).not.toContain('Add a user');
+  it('offers to add a user only if clients need one', () => {
+    expect(screenOf(['mqtt.auth.anonymous=everywhere'])).not.toContain('Add a user');
   });
 
-  it('suggests Node.js clients if Mosquitto is not installed', async () => {
-    expect(await screenOf([], { hasMosquitto: false })).toContain("npx mqtt sub -p 1884 -t 'hello/#'");
-  });
-
-  it('suggests nothing that access rules may deny', async () => {
-    expect(await screenOf(['mqtt.acl.default=deny'])).not.toContain('Try');
-    expect(await screenOf(['mqtt.acl.rules=["allow all x"]'])).not.toContain('Try');
-    expect(await screenOf([], { rules: ['allow all x'] })).not.toContain('Try');
+  it('gives the example commands the flags that find the server', () => {
+    expect(screenOf(['grpc.bind=127.0.0.1:1', 'data_path=/d'])).toContain("subscribe 'hello/#' --data-path /d");
   });
 });
 
@@ -178,14 +152,11 @@ describe('The replicas of messages', () => {
       [1, 2, 4],
       '1 replica on disk, on nodes 1, 2 and 4: the target is 3, but some shards stay on one node until it restarts',
     ],
-  ])(
-    'are %i of %i, and the banner explains why there are fewer than configured',
-    async (least, planned, nodes, words) => {
-      const node = await nodeWith(['journal.replication_factor=3'], {});
-      const screen = terminalBanner(node, { state: 'is ready', replicas: { least, planned, nodes } }).join('\n');
-      expect(screen).toContain(words);
-    },
-  );
+  ])('are %i of %i, and the banner explains why there are fewer than configured', (least, planned, nodes, words) => {
+    const node = nodeWith(['journal.replication_factor=3']);
+    const screen = terminalBanner(node, { state: 'is ready', replicas: { least, planned, nodes } }).join('\n');
+    expect(screen).toContain(words);
+  });
 
   it.each([
     [2, [4, 5], 2, '2 replicas on disk, on nodes 4 and 5: acknowledged messages survive the loss of 1 node'],
@@ -200,7 +171,7 @@ describe('The replicas of messages', () => {
     const replicas = live.slice(0, copies).map((node) => ({ node, incarnation: 'x' }));
     await put(meta, 'journal/segments/0000000001/0000000007', { replicas });
     const counted = await countReplicas(meta, new AbortController().signal);
-    const node = await nodeWith(['journal.replication_factor=3'], {});
+    const node = nodeWith(['journal.replication_factor=3']);
     expect(terminalBanner(node, { state: 'is ready', replicas: counted }).join('\n')).toContain(words);
     await meta.close();
   });

@@ -52,8 +52,8 @@ describe('a server on a terminal', () => {
       `  Messages    on disk in ${dataPath}, safe from power loss`,
       '  Clients     anonymous from this machine; remote clients need a user',
       expect.stringMatching(/^ {2}Add a user {2}\S+robust-server users add NAME --data-path /),
-      expect.stringMatching(/^ {2}Try {9}(mosquitto_sub|npx mqtt sub) -p \d+ -t 'hello\/#' -v$/),
-      expect.stringMatching(/^ {14}(mosquitto_pub|npx mqtt pub) -p \d+ -t hello\/world -m 'it works'$/),
+      expect.stringMatching(/^ {2}Try {9}\S+robust-server subscribe 'hello\/#' --data-path /),
+      expect.stringMatching(/^ {14}\S+robust-server publish hello\/world 'it works' --data-path /),
     ]);
 
     const [, command = ''] = /Add a user {2}(.*)/.exec(lines[7] ?? '') ?? [];

@@ -79,9 +79,9 @@ export function FirstSteps({
       <div class="two">
         <div>
           <h2>Send the first message</h2>
-          <p>Subscribe in one terminal and publish from another{machineHint(url)}.</p>
-          <Command text={`npx mqtt sub ${clientOptions(url)} -t 'hello/#' -v`} />
-          <Command text={`npx mqtt pub ${clientOptions(url)} -t hello/world -m 'it works'`} />
+          <p>Subscribe in one terminal and publish from another, on the server machine.</p>
+          <Command text="robust-server subscribe 'hello/#'" />
+          <Command text="robust-server publish hello/world 'it works'" />
         </div>
         <DemoOffer />
       </div>
@@ -171,13 +171,15 @@ function NoFlow({ state: { metrics } }: { state: State }): JSX.Element {
 }
 
 function DemoGuide({ url }: { url: string }): JSX.Element {
+  const options = clientOptions(url);
   return (
     <div class="first">
       <p>
-        Subscribe to the demo topics{machineHint(url)}, and your client appears in the diagram. When you stop the
-        client, its messages are queued.
+        Connect any MQTT client to <code>{url}</code>
+        {machineHint(url)}, with a persistent session, and subscribe to <code>demo/#</code> at QoS 1. It appears in the
+        diagram. When you stop it, its messages are queued.{options && ' For example, with the client of Mosquitto:'}
       </p>
-      <Command text={`npx mqtt sub ${clientOptions(url)} -t 'demo/#' -v -q 1 -i my-program --no-clean`} />
+      {options && <Command text={`mosquitto_sub ${options} -t 'demo/#' -v -q 1 -i my-program -c`} />}
       <div class="row after">
         <button type="button" onClick={() => stopDemo()}>
           Stop the demo

@@ -46,7 +46,7 @@ export async function startEmbeddedBroker(
   const onListening = async ({ addresses }: RunningBroker) => {
     for (const address of addresses)
       instance.addresses.set(address.kind === 'tcp' ? 'mqtt' : address.kind, formatAddress(address));
-    return { exampleCommands: [], processes: undefined };
+    return { processes: undefined };
   };
   const stopped = new AbortController();
   onAbort(claim.lost, () => stopped.abort());

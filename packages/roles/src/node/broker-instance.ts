@@ -21,8 +21,6 @@ export interface ServingBroker {
   readonly settings?: { readonly digests: string };
   /** The wall-clock time at which it started. */
   readonly startedMs: number;
-  /** Example commands for the startup banner. */
-  readonly exampleCommands: readonly string[];
   /** Undefined if the server runs as a single process. */
   readonly processes: { readonly stats: readonly ProcessStats[] } | undefined;
   /** The replica count of messages; undefined for a single-node journal or another storage type. */

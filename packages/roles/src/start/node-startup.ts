@@ -275,7 +275,6 @@ function shownNode(node: Node): ShownNode {
     loaded,
     config: { ...config, roles: [...roles] },
     addresses: addressesOf(node),
-    exampleCommands: serving?.exampleCommands ?? [],
     brokers: serving?.broker.cluster,
     processes: serving?.processes?.stats,
   };

@@ -27,9 +27,7 @@ interface BrokerPlan {
     | 'accessDifferences'
   >;
   /** Runs when the listeners are open, before the node reports that it serves. It records the addresses. */
-  readonly onListening: (
-    broker: RunningBroker,
-  ) => Promise<Pick<ServingBroker, 'settings' | 'exampleCommands' | 'processes'>>;
+  readonly onListening: (broker: RunningBroker) => Promise<Pick<ServingBroker, 'settings' | 'processes'>>;
   readonly onServing: (broker: RunningBroker) => Promise<void>;
 }
 

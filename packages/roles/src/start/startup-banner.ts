@@ -2,6 +2,7 @@
 // gets one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import { listenersOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
@@ -17,7 +18,6 @@ import { type Row, rows } from '../terminal/text-table.js';
 
 export interface ShownNode extends Pick<Node, 'app' | 'loaded' | 'config'> {
   readonly addresses: ReadonlyMap<string, string>;
-  readonly exampleCommands: readonly string[];
   /** The brokers of the cluster; undefined for a standalone broker. */
   readonly brokers?: ServingBrokers | undefined;
   /** The listener processes; undefined if the server runs as a single process. */
@@ -26,7 +26,7 @@ export interface ShownNode extends Pick<Node, 'app' | 'loaded' | 'config'> {
 
 /** Returns the banner as log lines. */
 export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): string[] {
-  const { config, addresses, exampleCommands, brokers, processes } = node;
+  const { config, addresses, brokers, processes } = node;
   const listeners = listenersOf(node).map(
     ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
   );
@@ -54,8 +54,8 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   lines.push(`authentication: ${describeClients(config)}${addUser === '' ? '' : `: ${addUser}`}`);
   if (http !== undefined && hasDashboard(node))
     lines.push(`dashboard login URL: ${suggestedCommand(node, 'dashboard')}`);
-  const [subscribe, publish] = exampleCommands;
-  if (subscribe !== undefined) lines.push(`try: ${subscribe}    and in another terminal: ${publish}`);
+  const { subscribe, publish } = exampleCommands(node);
+  if (listeners.length > 0) lines.push(`try: ${subscribe}    and in another terminal: ${publish}`);
   return lines;
 }
 
@@ -71,7 +71,7 @@ export interface BannerOptions {
 
 /** Returns the compact banner for a terminal. */
 export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '', columns }: BannerOptions): string[] {
-  const { app, config, addresses, exampleCommands, brokers, processes } = node;
+  const { app, config, addresses, brokers, processes } = node;
   const title = `${app.name} ${app.version} ${state}`;
   const http = addresses.get('http');
   const listeners = listenersOf(node);
@@ -83,7 +83,7 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
     ];
     return [title, '', ...rows(shown, columns)];
   }
-  const [subscribe = '', publish = ''] = exampleCommands;
+  const { subscribe, publish } = exampleCommands(node);
   const shown: Row[] = [
     ['Roles', describeRoles(config)],
     ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`).join('  ')],
@@ -129,6 +129,12 @@ function shortPath(path: string): string {
 function addUserCommand(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
   return node.config.mqtt.auth.anonymous === 'everywhere' ? '' : suggestedCommand(node, 'users add NAME');
 }
+
+/** The program's own commands need no installed client, and neither a user nor an access rule. */
+const exampleCommands = (node: ShownNode): { subscribe: string; publish: string } => ({
+  subscribe: suggestedCommand(node, `subscribe ${shellQuoted('hello/#')}`),
+  publish: suggestedCommand(node, `publish hello/world ${shellQuoted('it works')}`),
+});
 
 /** Returns the banner of a standby node. */
 export function standbyBanner(
