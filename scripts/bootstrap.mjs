@@ -145,7 +145,9 @@ function isOlderThanSources(built) {
       found.mtimeMs > builtMs || (found.isDirectory() && readdirSync(path).some((name) => isNewer(join(path, name))))
     );
   };
-  return [...sources, 'pnpm-lock.yaml', 'patches', 'scripts'].some((path) => isNewer(join(root, path)));
+  return [...sources, 'pnpm-lock.yaml', 'patches', 'scripts', 'packaging/debian'].some((path) =>
+    isNewer(join(root, path)),
+  );
 }
 
 async function runTests(summary, parts) {

@@ -46,6 +46,13 @@ const packagesBeside = {
 const { pages, sources } = isServer
   ? await (await import('./pages.mjs')).packPages(programs)
   : { pages: [], sources: [] };
+/** The `service` command prints these files of the Debian package. */
+const debianFile = (name) => readFileSync(join(root, 'packaging/debian', name), 'utf8');
+const serviceFiles = {
+  unit: debianFile('robustmq.service'),
+  configuration: debianFile('robust-server.toml'),
+  setup: debianFile('setup.sh'),
+};
 rmSync('dist', { recursive: true, force: true });
 const { metafile } = await build({
   ...BUNDLED,
@@ -58,6 +65,7 @@ const { metafile } = await build({
   define: {
     ...BUNDLED.define,
     __ROBUSTMQ_VERSION__: JSON.stringify(version),
+    __ROBUSTMQ_SERVICE_FILES__: JSON.stringify(serviceFiles),
     __ROBUSTMQ_PAGES__: JSON.stringify(pages[0] ?? []),
     __BROKER_ONLY_PAGES__: JSON.stringify(pages[1] ?? []),
   },

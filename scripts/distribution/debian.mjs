@@ -30,6 +30,8 @@ const FILES = {
   'usr/share/doc/robustmq': ['copyright'],
 };
 
+const sourceOf = (file) => readFileSync(join(SOURCE, file), 'utf8');
+
 export const canBuildDeb = () => PLATFORM in ARCHITECTURES && existsSync('/usr/bin/dpkg-deb');
 
 /** Writes the package and its SBOM to `out`, and returns the package's path. `compression` is dpkg-deb's -Z. */
@@ -69,11 +71,13 @@ function writeSystemFiles(stage) {
 
 function writeControlFiles(stage, version) {
   const shell = (command) => execFileSync('sh', ['-ec', command], { cwd: stage, encoding: 'utf8' });
-  const control = readFileSync(join(SOURCE, 'control'), 'utf8')
+  const control = sourceOf('control')
     .replace('@VERSION@', version)
     .replace('@ARCHITECTURE@', ARCHITECTURES[PLATFORM])
     .replace('@SIZE@', shell('du -sk usr | cut -f1').trim());
   writeFileSync(join(stage, 'DEBIAN/control'), control);
+  const postinst = sourceOf('postinst').replace('@SETUP@\n', () => sourceOf('setup.sh'));
+  writeFileSync(join(stage, 'DEBIAN/postinst'), postinst);
   const signature = `${/^Maintainer: (.*)/m.exec(control)[1]}  ${new Date().toUTCString().replace('GMT', '+0000')}`;
   const changelog = `robustmq (${version}) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- ${signature}\n`;
   writeFileSync(join(stage, 'usr/share/doc/robustmq/changelog.gz'), gzipSync(changelog, { level: 9 }));

@@ -131,6 +131,6 @@ export {
   localTime,
 } from './status/status-descriptions.js';
 export { createTerminal, escapeLineBreaks, type Terminal, type TerminalFlags } from './terminal/command-terminal.js';
-export { commandOf } from './terminal/format-shell-command.js';
+export { commandOf, programPath } from './terminal/format-shell-command.js';
 export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './terminal/interruption.js';
 export { type Row, rows } from './terminal/text-table.js';

@@ -141,7 +141,7 @@ describe('a command line', () => {
   });
 
   it.each([
-    ['', 'missing command: start or users. See tool --help'],
+    ['', 'missing command, such as start. See tool --help'],
     ['strat', 'unknown command "strat"; did you mean "start"? See tool --help'],
     ['quux', 'unknown command "quux"; available: start, users. See tool --help'],
     ['users ad ann', 'unknown command "users ad"; did you mean "users add"? See tool users --help'],

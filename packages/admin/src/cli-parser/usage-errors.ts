@@ -20,7 +20,7 @@ export function explainUsageError(program: KnownCommands, argv: readonly string[
   const { words } = splitArguments(argv, allFlags(program));
   const [first, second] = words;
   if (first === undefined)
-    return withHelpHint(program, `missing command: ${listOf(suggestedWords(program.commands, 0))}`);
+    return withHelpHint(program, `missing command, such as ${suggestedWords(program.commands, 0)[0]}`);
   const typed = commandNamed(program, first) ?? commandNamed(program, `${first} ${second}`);
   if (typed === undefined) return unknownCommand(program, words);
   // A command that was only renamed is explained under its current name.

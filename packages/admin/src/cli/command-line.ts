@@ -6,6 +6,7 @@
 import { fstatSync } from 'node:fs';
 import {
   allSettings,
+  EXIT_CODES,
   InvalidSettings,
   type LoadedConfig,
   loadConfig,
@@ -47,6 +48,7 @@ import { quotaCommands } from './quota-commands.js';
 import { recoveryCommands } from './recovery-commands.js';
 import { retainedCommands } from './retained-commands.js';
 import type { App } from './server-app-interface.js';
+import { serviceCommand } from './service-command.js';
 import { shareGroupCommands } from './share-group-commands.js';
 import { silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
@@ -68,6 +70,10 @@ export async function runApp(app: App, argv: readonly string[]): Promise<void> {
   await runMain(
     async (context) => {
       const program = programOf(app, context);
+      if (argv.length === 0) {
+        await parseCommand(program, ['--help']);
+        return EXIT_CODES.usage;
+      }
       return (
         await parseCommand({ ...program, commands: cancellable(context.stopSignal, program.commands) }, argv)
       )?.();
@@ -248,6 +254,7 @@ const configCommands = [
 
 const COMMANDS: readonly AdminCommand[] = [
   ...serverCommands,
+  serviceCommand,
   dashboardCommand,
   ...auditReloadCommands,
   ...diagnosticCommands,

@@ -32,7 +32,7 @@ export const GROUPS = {
 
 const SERVER = {
   title: 'Run the server',
-  words: ['start', 'status', 'stop', 'dashboard', 'config', 'reload', 'import'],
+  words: ['start', 'status', 'stop', 'service', 'dashboard', 'config', 'reload', 'import'],
 };
 const ACCESS = { title: 'Control access', words: ['users', 'acls', 'bans', 'quotas', 'tokens', 'audit'] };
 const MESSAGES = {

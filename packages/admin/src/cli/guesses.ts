@@ -73,6 +73,7 @@ export const GUESSES: Guesses = {
     ),
     cluster: '"nodes list" shows the nodes of the cluster, and "status" shows its health',
     ...each(['health', 'info'], 'did you mean "status"?'),
+    ...each(['install', 'systemd'], '"service" prints a script that sets up a systemd service'),
     migrate: 'did you mean "import NAME"?',
     backups: 'use "backups add --to NAME", "backups list" or "backups check"',
     'backups restore': 'did you mean "restore --from NAME"?',

@@ -47,21 +47,37 @@ export function commandOf(program: string, line: string): string {
   return line.replace(/^( *)robust-server (?=[a-z])/, `$1${program} `);
 }
 
+/** The single executable presents its bundles as if it were a directory. */
+const isInExecutable = (bundle: string): boolean => dirname(bundle) === process.execPath;
+
 /**
- * Returns the command that invokes the launcher: its name if it is on the PATH, otherwise its path. The launcher is in
- * a `bin` directory. That directory is in a clone of the repository, next to the running bundle, or next to the
- * bundle's directory.
+ * Returns the launcher of a bundle. It is in a `bin` directory. That directory is in a clone of the repository, next to
+ * the bundle, or next to the bundle's directory.
  */
-function programAt(name: string, bundle: string): string {
+function launcherOf(name: string, bundle: string): string | undefined {
   const directory = dirname(bundle);
-  if (directory === process.execPath) return shellQuoted(process.argv0); // the single executable, or a link to it
   const launcherInClone = directory.endsWith(join('apps', name, 'dist')) ? [join(directory, '../../../bin', name)] : [];
   const places = [...launcherInClone, join(directory, 'bin', name), join(directory, '..', 'bin', name)];
-  const launcher = places.find((path) => existsSync(path));
+  return places.find((path) => existsSync(path));
+}
+
+/** Returns the absolute path that starts this program, or undefined if it has neither a launcher nor an executable. */
+export function programPath(name: string, bundle = process.argv[1] ?? ''): string | undefined {
+  if (!isInExecutable(bundle)) return launcherOf(name, bundle);
+  if (name === 'robust-server') return process.execPath;
+  // The name of a link selects the other programs, so the link is not resolved.
+  const link = process.argv0.includes(sep) ? process.argv0 : programOnPath(name);
+  return link === undefined ? undefined : join(realpathSync(dirname(link)), name);
+}
+
+/** Returns the command that invokes the launcher: its name if it is on the PATH, otherwise its path. */
+function programAt(name: string, bundle: string): string {
+  if (isInExecutable(bundle)) return shellQuoted(process.argv0); // as the user typed it, so it may be a link
+  const launcher = launcherOf(name, bundle);
   if (launcher === undefined) return name; // running from source
   const found = programOnPath(name);
   // A package manager links the launcher beside the bundle, or on Windows wraps it in a batch file.
-  const own = [realpathSync(launcher), join(directory, `${name}.launcher.mjs`)];
+  const own = [realpathSync(launcher), join(dirname(bundle), `${name}.launcher.mjs`)];
   return found !== undefined && (IS_WINDOWS || own.includes(realpathSync(found)))
     ? name
     : shellQuoted(relativeToCwd(launcher));
@@ -75,7 +91,7 @@ function relativeToCwd(path: string): string {
 }
 
 /** Searches the PATH for a program. */
-export function programOnPath(name: string): string | undefined {
+function programOnPath(name: string): string | undefined {
   const { path = '' } = readEnvironment();
   return path
     .split(delimiter)
