@@ -1,4 +1,5 @@
-// Builds the executable: the pinned Node as a single executable application, with the built programs as its assets.
+// Builds the executable: the pinned Node as a single executable application, with the built programs and the manual as
+// its assets.
 import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -43,14 +44,32 @@ export async function writeExecutable(out, platform) {
   return file;
 }
 
+/**
+ * Makes the messages of a bundle cite each of `pages` by the command that prints it, because the user of the executable
+ * has no docs directory.
+ */
+function withManualCommands(bundle, pages) {
+  // esbuild wraps a long string anywhere, with a backslash and a line break. \x60 is a backtick in any kind of string.
+  return bundle.replace(/(?:[\w/.#-]|\\\n)+/g, (word) => {
+    const [, page, name, rest] = /^(docs\/([\w/-]+)\.md)(?:#[\w-]+)?(.*)/.exec(word.replaceAll('\\\n', '')) ?? [];
+    return pages.includes(page) ? `\\x60robust-server --manual ${name}\\x60${rest}` : word;
+  });
+}
+
 async function buildBlob(stage, platform) {
   const entryPoints = [join(root, 'scripts/executable/main.mjs')];
   await build({ entryPoints, bundle: true, platform: 'node', absWorkingDir: root, outfile: join(stage, 'main.cjs') });
   const licenses = [join(root, 'LICENSE'), join(stage, 'THIRD-PARTY-NOTICES.txt')];
   writeFileSync(join(stage, 'licenses.txt'), licenses.map((path) => readFileSync(path, 'utf8')).join('\n'));
   const assets = { 'licenses.txt': 'licenses.txt', 'level.node': `lib/native/classic-level-${platform}.node` };
-  for (const path of readdirSync(stage, { recursive: true }))
-    if (path.endsWith('.mjs')) assets[path.replace(/^lib\//, '')] = path;
+  const pages = readdirSync(join(root, 'docs'), { recursive: true })
+    .filter((path) => path.endsWith('.md'))
+    .map((path) => `docs/${path}`);
+  for (const page of pages) assets[page] = join(root, page);
+  for (const path of readdirSync(stage, { recursive: true }).filter((file) => file.endsWith('.mjs'))) {
+    writeFileSync(join(stage, path), withManualCommands(readFileSync(join(stage, path), 'utf8'), pages));
+    assets[path.replace(/^lib\//, '')] = path;
+  }
   const config = {
     main: 'main.cjs',
     output: 'blob',

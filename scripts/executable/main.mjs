@@ -6,12 +6,14 @@
 //
 // Node's options travel in NODE_OPTIONS. If the executable accepted --node-options, Node would obey it anywhere in the
 // arguments, even in the payload of `publish`.
+import { writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { getAsset } from 'node:sea';
 import { BUILT_IN_OPTION } from '../launcher-values.mjs';
 import { loadAddon } from './embedded-addon.mjs';
 import { runModule } from './embedded-modules.mjs';
 import { launchSettings } from './launch-settings.mjs';
+import { printManual } from './manual.mjs';
 
 const { argv0, execPath } = process;
 const args = process.argv.slice(2);
@@ -19,6 +21,7 @@ const args = process.argv.slice(2);
 if (dirname(args[0] ?? '') === execPath) {
   process.argv.splice(1, 1);
   restoreNodeOptions(process.env);
+  nameProcess(basename(args[0], '.mjs'));
   globalThis[Symbol.for('robustmq.loadAddon')] = loadAddon;
   runModule(args[0]);
 } else if (args[0] === '--input-type=module' && args[1] === '--eval') {
@@ -26,6 +29,8 @@ if (dirname(args[0] ?? '') === execPath) {
   runModule(resolve('[eval]'), args[2]);
 } else if (args[0] === '--licenses') {
   console.log(getAsset('licenses.txt', 'utf8'));
+} else if (args[0] === '--manual') {
+  printManual(args[1]);
 } else {
   launch(['meta-only', 'broker-only'].find((name) => name === basename(argv0)) ?? 'robust-server');
 }
@@ -39,6 +44,19 @@ function launch(program) {
   } catch (error) {
     console.error(`${program}: ${error.message}`);
     process.exit(64);
+  }
+}
+
+/**
+ * Sets the name that pgrep, top and ss show. Setting process.title would also overwrite the arguments that ps shows.
+ * Listener processes have a name of their own, so that `pkill -HUP robust-server` signals only the server.
+ */
+function nameProcess(program) {
+  try {
+    // Unlike /proc/self/comm, this stays writable if the executable has capabilities.
+    writeFileSync('/proc/thread-self/comm', program === 'listener-process' ? 'robust-listener' : program);
+  } catch {
+    // /proc is missing or read-only, and the program works without a name.
   }
 }
 
