@@ -27,13 +27,10 @@ function packagedReadme(readme, { platform, withNode }) {
   const replacements = [
     [
       /needs only Node[\s\S]*?(?=The \[tutorial\])/g,
-      `${needs}. ${place}:\n\n\`\`\`sh\nbin/robust-server start\n\`\`\`\n\n`,
+      `${needs}. ${place}:\n\n\`\`\`sh\nrobust-server start\n\`\`\`\n\n`,
     ],
-    [/`npm start`/g, 'the server'],
-    [/and receive it\./g, 'and read it back.'],
-    [/^npx mqtt pub .*/gm, 'bin/robust-server publish hello/world "it works" --retain'],
-    [/^npx mqtt sub .*/gm, 'bin/robust-server retained list'],
-    [/^bin\/robust-server/gm, program],
+    [/ In a clone, the command is `bin\/robust-server`\./g, ''],
+    [/^robust-server/gm, program],
   ];
   return replacements.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), readme);
 }

@@ -10,6 +10,7 @@ export const VERSION_MENTIONS = {
   'packages/mqtt-broker/src/broker-version.ts': /BROKER_VERSION = '/,
   'packages/mqtt-broker/api-report.md': /BROKER_VERSION = "/,
   'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
+  'README.md': /robust-server-/,
   'docs/install.md': /(?:robustmq(?:-chart)?|robust-server)[-_]/,
   'docs/embed.md': /robustmq-/,
   'docs/run.md': /robust-server /,

@@ -121,11 +121,11 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     );
   });
 
-  it('is not needed for the service: the manual sets one up from the files of the archive', async () => {
+  it('is not needed for the service: the program of an archive sets one up', async () => {
     await using root = await rootWithSystemd();
-    const commands = ['useradd', 'install -D', 'openssl rand', 'sed'].map(fromManual);
+    const commands = [fromManual('robust-server service'), fromManual('systemctl enable --now robustmq')];
     await root.run(`dpkg-deb --extract ${deb} /opt/unpacked && cd /opt/unpacked/usr/lib/robustmq && PATH=$PWD/bin:$PATH
-      ${[...commands, manual.findLast((line) => line.startsWith('systemctl'))].join('\n')}`);
+      ${commands.join('\n')}`);
     await root.run(READY);
     expect(await root.run('ls /var/lib/robustmq')).toContain('journal');
   });

@@ -1,7 +1,7 @@
 // The single executable, alone in its directory and without Node on the PATH.
 
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -16,6 +16,7 @@ import { canMount, mountSmall, unmount } from '../src/small-disk.js';
 import { canCreateRoot, ThrowawayRoot } from '../src/throwaway-root.js';
 
 const run = promisify(execFile);
+const nameOf = (pid: unknown) => readFileSync(`/proc/${pid}/comm`, 'utf8').trim();
 const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
 
 (process.platform === 'linux' ? describe : describe.skip)('the executable', () => {
@@ -74,7 +75,12 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     const [script = 'missing'] = /[^"]+\.js/.exec(await page.text()) ?? [];
     expect((await fetch(new URL(script, page.url))).headers.get('content-type')).toContain('javascript');
     expect(await (await fetch(`http://${http}/metrics`)).text()).toMatch(/^memory_heap_limit_bytes\S* 1342177280$/m);
-    expect(second.transcript()).toContain(`'${launcher}' dashboard`);
+    for (const suggested of ['dashboard', 'subscribe', 'publish'])
+      expect(second.transcript()).toContain(`'${launcher}' ${suggested}`);
+    expect(nameOf(second.pid)).toBe('robust-server');
+    expect(readFileSync(`/proc/${second.pid}/cmdline`, 'utf8').split('\0')).toContain('start');
+    const { stderr: hint } = await command('bridges', 'list', '--data-path', join(cwd, 'data'));
+    expect(hint).toContain('see `robust-server --manual bridges`');
     expect(await command('stop', '--data-path', join(cwd, 'data'))).toMatchObject({ code: 0 });
     expect(await second.exited).toMatchObject({ code: 0 });
     expect(await readdir(cwd)).toEqual(['data']);
@@ -90,6 +96,9 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     );
     for (const [index, name] of links.entries())
       expect(cluster.serverOf(index + 1).transcript()).toMatch(new RegExp(`${name} \\S+ starts node`));
+    expect(links.map((_, index) => nameOf(cluster.serverOf(index + 1).pid))).toEqual(links);
+    const { stdout } = await runCommand(['service'], { launcher: join(scratch, 'meta-only'), env });
+    expect(stdout).toContain(`ExecStart=${scratch}/meta-only start`);
     await queueMessages(cluster.urlOf(2));
     await expectMessages(cluster.urlOf(3));
   }, 180_000);
@@ -106,7 +115,26 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     expect(existsSync(join(cwd, 'installed'))).toBe(true);
     const listeners = async () => (await run('ss', ['-Hltnp', `sport = :${mqtt.split(':')[1]}`])).stdout;
     await until(async () => (await listeners()).match(/pid=\d+/g)?.some((pid) => pid !== `pid=${server.pid}`) === true);
+    expect(await listeners()).toContain('"robust-listener"');
   }, 180_000);
+
+  it('prints the help without arguments, and the manual on request', async () => {
+    expect(await command()).toMatchObject({ code: 64, stdout: (await command('--help')).stdout, stderr: '' });
+    expect((await command('--manual')).stdout).toMatch(/^# RobustMQ manual/);
+    const page = readFileSync(join(repositoryRoot, 'docs/reference/memory.md'), 'utf8');
+    for (const name of ['reference/memory', '../reference/memory.md#heap', 'memory'])
+      expect((await command('--manual', name)).stdout).toBe(page);
+    expect(await command('--manual', 'nothing')).toMatchObject({ code: 64, stdout: '' });
+  }, 60_000);
+
+  it('has no message that names a file of the repository, or npx', () => {
+    const file = readFileSync(launcher, 'latin1');
+    // Every bundle starts with this import, and contains no NUL. The length of the next asset does.
+    const bundles = (file.match(/import \{ createRequire as __createRequire \}[^\0]*/g) ?? []).join('\n');
+    const text = bundles.replaceAll('\\\n', '');
+    expect(text.match(/robust-server --manual [a-z]/g)?.length).toBeGreaterThan(40);
+    expect(text.match(/(?<![\w/.-])((docs|examples|packaging)\/[\w-]|npx |npm (run (package|example)|start)).{0,40}/g)).toBeNull();
+  });
 
   it('has the drivers and the licence notices', async () => {
     const url = `postgres://user@127.0.0.1:${await freePort()}/db`;
@@ -142,14 +170,46 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
   );
 
   (canCreateRoot() ? it : it.skip)(
-    'is installed as the guide says, on a machine without Node',
+    'is installed, follows the tutorial and becomes a service as the guides say, on a machine without Node',
     async () => {
       await using root = await ThrowawayRoot.create(dirname(launcher));
-      const lines = commandsIn(repositoryRoot, 'docs/install.md').filter((line) => line.includes('/usr/local/bin/'));
+      const guide = commandsIn(repositoryRoot, 'docs/install.md');
+      const lines = guide.filter((line) => line.includes('/usr/local/bin/'));
+      expect(commandsIn(repositoryRoot, 'README.md')).toContain(lines[0]);
       const versions = ['robust-server version', 'meta-only version', 'broker-only version'];
       const output = await root.run([...lines, ...versions].join('\n').replaceAll('x64', process.arch));
       expect(output).toMatch(/^robust-server \d.*^meta-only \d.*^broker-only \d/ms);
+
+      const tutorial = commandsIn(repositoryRoot, 'docs/tutorial.md').map((line) => `cd /tmp && ${line}`);
+      const [start = '', first, second, status, kill = '', subscribe = ''] = tutorial;
+      const crashing = root.start(start);
+      await crashing.until(/"msg":"ready"/);
+      await root.run([first, second, status, kill.replace('PID', '$(pgrep -x robust-server)')].join('\n'));
+      await crashing.ended;
+      const restarted = root.start(start);
+      await restarted.until(/"msg":"ready"/);
+      expect(await root.run(subscribe)).toContain('orders/1 first order\norders/2 second order\n');
+      await root.run('cd /tmp && robust-server stop');
+      await restarted.ended;
+
+      if (!existsSync('/usr/bin/systemctl')) return;
+      const inGuide = (start: string) => guide.find((line) => line.startsWith(start)) ?? 'false';
+      const systemctl = readFileSync(new URL('../src/systemctl.sh', import.meta.url), 'utf8');
+      await root.run(`mv /usr/bin/systemctl /usr/bin/systemctl.real && cat >/usr/bin/systemctl <<'EOF'\n${systemctl}EOF
+        chmod +x /usr/bin/systemctl && robust-server service && test ! -e /etc/robustmq
+        ${inGuide('robust-server service')}\n${inGuide('systemctl enable')}
+        for _ in $(seq 60); do ${inGuide('robust-server status')} && exit; sleep 1; done; exit 1`);
+      await root.run(inGuide('systemctl reload'));
+      expect(await root.run("stat -c '%U:%G %a' /etc/robustmq/*")).toBe('root:robustmq 640\n'.repeat(2));
+
+      // A second run, from another place, changes only the unit.
+      const moved = '/opt/100% é $HOME/server';
+      const verified = await root.run(`echo '# edited' >>/etc/robustmq/robust-server.toml && cp -r /etc/robustmq /tmp
+        mkdir '${dirname(moved)}' && ln /usr/local/bin/robust-server '${moved}' && '${moved}' service | sh >/dev/null
+        diff -r /etc/robustmq /tmp/robustmq && cd /etc/systemd/system && grep -q ExecStart=.*/opt/100 robustmq.service
+        systemd-analyze verify robustmq.service`);
+      expect(verified).toBe('');
     },
-    180_000,
+    300_000,
   );
 });

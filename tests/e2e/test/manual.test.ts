@@ -27,15 +27,13 @@ const TYPED_ELSEWHERE = {
   'docs/recovery.md: robust-server': ['cluster-recovery'],
   'docs/reference/recovery.md: robust-server': ['cluster-recovery'],
   'docs/install.md: install robust-server': ['executable'],
+  'README.md: install robust-server': ['executable'],
   'docs/install.md: ln -s': ['executable'],
   'docs/install.md: tar': ['platforms'],
   'docs/install.md: cd robustmq-': ['platforms'],
   'docs/install.md: apt install': ['debian'],
   'docs/install.md: robust-server status': ['debian'],
-  'docs/install.md: useradd': ['debian'],
-  'docs/install.md: install -D': ['debian'],
-  'docs/install.md: openssl rand': ['debian'],
-  'docs/install.md: sed': ['debian'],
+  'docs/install.md: robust-server service': ['debian', 'executable'],
   'docs/install.md: systemctl': ['debian'],
   'docs/reference/rotate-credentials.md: ': ['credential-rotation'],
   'docs/kubernetes.md: helm': ['kubernetes'],
@@ -47,7 +45,8 @@ const TYPED_ELSEWHERE = {
 /** Commands that no test runs from the manual's text, by prefix. */
 const NOT_TYPED = {
   'npm install PATH/TO': 'archive.test.ts installs the package',
-  'README.md: bin/robust-server start --join': 'it names other hosts; join.test.ts forms both kinds of cluster',
+  'npm run package -- --executable': 'executable.test.ts builds the file with the same function',
+  'README.md: robust-server start --join': 'it names other hosts; join.test.ts forms both kinds of cluster',
   'docs/cluster.md: robust-server backups add': 'backup.test.ts runs the same command of docs/backup.md on clusters',
   'docs/cluster.md: export ROBUSTMQ_GRPC': 'it has a placeholder; join.test.ts sets the variable',
   'docs/embed-cluster.md: node app.mjs': 'archive.test.ts runs the program on free ports',
@@ -154,9 +153,12 @@ it('README: the first message', async () => {
   await arrive('first');
   const server = begin('README.md', 'npm start', { own: { npm: `npm --prefix '${root}'` } });
   await server.until(READY);
-  const own = { ' -t': ` -p ${ports.mqtt} -t`, ' &': '' };
-  const subscriber = begin('README.md', 'npx mqtt sub', { own });
-  await untilHeard(subscriber, /hello\/world it works/, () => reader.type('README.md', 'npx mqtt pub', { own }));
+  const subscriber = begin('README.md', 'robust-server subscribe');
+  await subscriber.until(/waiting for messages/);
+  await reader.type('README.md', 'robust-server publish');
+  await subscriber.until(/hello\/world it works/);
+  await server.end();
+  await begin('README.md', 'robust-server start  ').until(READY);
 }, 90_000);
 
 async function killAsInTutorial(statusCommand: string): Promise<void> {
@@ -164,21 +166,27 @@ async function killAsInTutorial(statusCommand: string): Promise<void> {
   await reader.type('docs/tutorial.md', 'kill -9', { own: { PID: `${pid}` } });
 }
 
-it('Tutorial: queued messages survive kill -9', async () => {
+it('Tutorial: a stream and the session of a stock client survive kill -9', async () => {
   const page = 'docs/tutorial.md';
   await arrive('tutorial');
-  const [start = '', subscribe = '', first = '', second = '', show = '', status = '', , resume = ''] = commandsIn(
-    root,
-    page,
-  );
-  const server = begin(page, start);
+  const start = 'robust-server start --set';
+  let server = begin(page, start);
+  const crash = async () => {
+    await killAsInTutorial('robust-server status');
+    await server.ended;
+    server = begin(page, start);
+    await server.until(READY);
+  };
   await server.until(READY);
-  for (const command of [subscribe, first, second]) await reader.type(page, command);
-  expect(await reader.type(page, show)).toContain('offline, 2 queued');
-  await killAsInTutorial(status);
-  await server.ended;
-  await begin(page, start).until(READY);
-  expect(await reader.type(page, resume)).toBe('first order\nsecond order\n');
+  for (const order of [1, 2]) await reader.type(page, `robust-server publish orders/${order}`);
+  await crash();
+  expect(await reader.type(page, 'robust-server subscribe')).toContain('orders/1 first order\norders/2 second order\n');
+
+  const [subscribe = '', publish = '', resume = ''] = commandsIn(root, page).filter((line) => /^mosquitto/.test(line));
+  for (const command of [subscribe, publish]) await reader.type(page, command);
+  expect(await reader.type(page, 'robust-server clients show')).toContain('offline, 1 queued');
+  await crash();
+  expect(await reader.type(page, resume)).toBe('first invoice\n');
 }, 90_000);
 
 it('Concepts: a session, a queue and a stream store messages while nobody is connected', async () => {
@@ -346,7 +354,7 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
   const addressOf = (node: number) => `${LOOPBACK}${node + 10}`;
 
   /** Runs the three `start --local` commands of a page, each on a loopback address of its own. */
-  async function startLocalNodes(page: string): Promise<Typed[]> {
+  async function startLocalNodes(page: string, replaced: Record<string, string> = {}): Promise<Typed[]> {
     const peers = [1, 2, 3].map((node) => `${node}="${LOOPBACK}${node}:1228"`).join(',');
     const binds = {
       'grpc.bind': 1228,
@@ -358,24 +366,24 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     const nodes = [1, 2, 3].map((node) => {
       const set = Object.entries(binds).map(([key, port]) => `--set ${key}=${LOOPBACK}${node}:${port}`);
       const local = `--local ${node}/3`;
-      const own = { [local]: `${local} ${set.join(' ')} --set 'meta.peers={${peers}}'` };
-      return begin(page, `bin/robust-server start ${local}`, { own });
+      const own = { ...replaced, [local]: `${local} ${set.join(' ')} --set 'meta.peers={${peers}}'` };
+      return begin(page, `robust-server start ${local}`, { own });
     });
     await Promise.all(nodes.map((node) => node.until(READY)));
     return nodes;
   }
 
-  it('Tutorial: a queued message survives the loss of a node', async () => {
+  it('Tutorial: a stored message survives the loss of a node', async () => {
     const page = 'docs/tutorial.md';
     await arrive('tutorial-cluster');
     const [first] = await startLocalNodes(page);
-    const own = { '-p 1883': `-h ${LOOPBACK}1 -p 1883`, '-p 1893': `-h ${LOOPBACK}2 -p 1883` };
-    for (const client of ['mosquitto_sub', 'mosquitto_pub']) await reader.type(page, `${client} -p 1883`, { own });
-    await killAsInTutorial('bin/robust-server status --data-path node1');
+    await reader.type(page, 'robust-server publish orders/3');
+    await killAsInTutorial('robust-server status --data-path node1');
     await first?.ended;
-    expect(await reader.type(page, 'mosquitto_sub -p 1893', { own })).toBe('third order\n');
+    const subscribe = "robust-server subscribe '$replay/earliest/orders/#' --count 1";
+    expect(await reader.type(page, subscribe)).toContain('orders/3 third order\n');
     for (;;) {
-      const command = begin(page, 'bin/robust-server status --data-path node2');
+      const command = begin(page, 'robust-server status --data-path node2');
       await command.ended;
       if (/node 1\b/.test(command.output)) break;
       await pause(systemClock, LOOK_MS);
@@ -384,7 +392,7 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
   it('three nodes on one machine are configured, and one is drained and stopped for an upgrade', async () => {
     const directory = await arrive('three');
-    const [first] = await startLocalNodes('docs/tutorial.md');
+    const [first] = await startLocalNodes('docs/tutorial.md', { "--set 'streams.orders.filter=orders/#'": '' });
     const onFirst = (line: string) =>
       reader.type(PAGE, line, { own: { [line]: `${line.replace(/ +#.*/, '')} --data-path node1` } });
     const [dryRun = '', apply = '', exportFile = '', history = '', rollback = ''] = commandsIn(root, PAGE).filter(

@@ -128,7 +128,11 @@ itIf(existsSync('/usr/bin/xz') && canCreateRoot(), 'xz, root and overlayfs')(
     await writeFile(join(scratch, 'README.md'), await inArchive('cat README.md'));
     const commands = commandsIn(scratch, 'README.md');
     expect(commands.filter((line) => !line.startsWith('bin/robust-server '))).toEqual([]);
-    expect(await inArchive(commands.filter((line) => !line.includes(' start')).join('\n'))).toContain('it works');
+    const [subscribe = '', publish = ''] = commands.filter((line) => !line.includes(' start'));
+    const subscriber = root.start(`cd /tmp/robustmq-*/\n${subscribe}`);
+    await subscriber.until(/waiting for messages/);
+    await inArchive(publish);
+    await subscriber.until(/hello\/world it works/);
     const scrape = `lib/node -e 'fetch("http://127.0.0.1:8080/metrics").then(({ status }) => console.log(status))'`;
     expect(await inArchive(scrape)).toBe('200\n');
     await inArchive('bin/robust-server status && bin/robust-server stop');
