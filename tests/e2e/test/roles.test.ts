@@ -1,6 +1,7 @@
 // Separate roles in the built servers: a stateless broker reaches its metadata over gRPC, and three metadata nodes form
 // a cluster that survives the loss of one.
 
+import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
 import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import mqtt, { type IClientOptions } from 'mqtt';
 import { until } from '../src/eventually.js';
+import { itWith } from '../src/it-with.js';
 import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 const scratch: string[] = [];
@@ -46,6 +48,32 @@ afterEach(async () => {
 afterAll(async () => {
   await Promise.all(scratch.map((path) => rm(path, { recursive: true, force: true })));
 });
+
+itWith('ss', 'the list of open ports')(
+  'the log lists exactly the open ports, in each program and role, and on standby',
+  async () => {
+    const expectPorts = async (server: ServerProcess, prefix = 'listening: ') => {
+      const { msg } = await server.waitFor((line) => String(line.msg).startsWith(prefix));
+      const sockets = execFileSync('ss', ['-Hltunp'], { encoding: 'utf8' }).split('\n');
+      const open = sockets.filter((line) => line.includes(`pid=${server.pid},`)).map((line) => line.split(/ +/)[4]);
+      expect(
+        String(msg)
+          .match(/127\.0\.0\.1:\d+/g)
+          ?.sort(),
+      ).toEqual(open.sort());
+    };
+    const meta = await start({ app: 'meta-only' });
+    await expectPorts(meta);
+    const { grpc = '' } = await meta.ready();
+    const member = (node: number, set: object) => ({ node_id: String(node), 'meta.peers.1': grpc, ...set });
+    await expectPorts(await start({ set: member(2, { roles: 'journal' }) }));
+    await expectPorts(await start({ app: 'broker-only', set: member(3, { 'kafka.bind': '127.0.0.1:0' }) }));
+    const standby = await start({ set: member(4, { roles: 'broker', 'mqtt.cluster.brokers': 'one' }) });
+    await expectPorts(standby, 'listening on standby: ');
+    await expectPorts(await start({}));
+  },
+  120_000,
+);
 
 describe('a broker with remote metadata', () => {
   it('connects to it over gRPC and serves clients, and both nodes are registered', async () => {

@@ -74,6 +74,8 @@ type ArrivalStatus = Pick<ArrivalRecord, 'state' | 'misses'>;
 
 interface ClusterJoinDeps extends OwnPorts {
   readonly meta: MetaClient;
+  /** The address on which `port` listens. Default: unknown. */
+  readonly boundAddress?: string;
 }
 
 /** One broker instance's entry into the group of active brokers. It owns the links to them until it is disposed. */
@@ -101,7 +103,8 @@ export class ClusterJoin implements AsyncDisposable {
   static async open(node: LinkedNode, meta: MetaClient, grpc?: OwnPorts['grpc']): Promise<ClusterJoin> {
     const port = await openPort(node);
     const address = formatAddress(advertisedBrokerAddress(node.config, port.port));
-    const join = new ClusterJoin(node, { meta, port, address, grpc });
+    const boundAddress = formatAddress({ ...brokersBind(node.config), port: port.port });
+    const join = new ClusterJoin(node, { meta, port, address, boundAddress, grpc });
     const { tls } = node;
     if (tls) {
       port.renewTls(tls.pem); // the files may have changed while the port was opening
@@ -111,6 +114,10 @@ export class ClusterJoin implements AsyncDisposable {
       );
     }
     return join;
+  }
+
+  get directLinkAddress(): string | undefined {
+    return this.#deps.boundAddress;
   }
 
   /** How the broker connects to its peers. */

@@ -55,6 +55,8 @@ export class BrokerInstance implements AsyncDisposable {
   readonly checks: ReturnType<Health['part']>;
   /** The addresses of the listeners, by their key, such as `mqtt` or `ws`. */
   readonly addresses = new Map<string, string>();
+  /** The address at which this instance listens for the direct link between brokers. Undefined if it allows no peers. */
+  directLinkAddress: string | undefined;
   /** Called on a reload, after the node's own components. */
   readonly reloadable: Reloadable[] = [];
   /** The active broker while this instance is on standby, with its MQTT address. */

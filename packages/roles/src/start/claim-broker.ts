@@ -43,6 +43,7 @@ export async function claimBroker(
     const open = () => allowsManyBrokers(node, meta.client);
     const allowsPeers = await retryUntilReady(node, 'the metadata', { signal, open });
     const join = allowsPeers ? await ClusterJoin.open(node, meta.client, brokerStreams) : undefined;
+    instance.directLinkAddress = join?.directLinkAddress;
     const deps = {
       meta: meta.client,
       sessions: meta.clientOf('mqtt'),

@@ -36,7 +36,15 @@ import { hasExited } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable, type MetaRole } from './meta-role.js';
 import { localHandlers } from './peer-request-handlers.js';
-import { bannerLogLines, formatStartupTime, type ShownNode, showBanner, terminalBanner } from './startup-banner.js';
+import {
+  bannerLogLines,
+  describePorts,
+  formatStartupTime,
+  listeningNode,
+  type ShownNode,
+  showBanner,
+  terminalBanner,
+} from './startup-banner.js';
 
 /**
  * How long a started node may take to become ready. An election takes one or two seconds, or longer on a busy machine.
@@ -172,6 +180,7 @@ export async function reportServingAgain(node: Node, registration: NodeRegistrat
   node.steps.note(undefined);
   if (node.health.standsBy !== undefined) return; // the broker was replaced again
   await writeServerFile(node, addressesOf(node));
+  if (!node.log.show) node.log.info(`listening: ${describePorts(listeningNode(node))}`);
   node.log.info(Object.fromEntries(addressesOf(node)), 'this node serves clients again');
 }
 
@@ -268,13 +277,12 @@ function warnIfCoreSaturates({ facts, clock, log, context, recoveryRequested }: 
 
 /** The banner shows the effective roles, which may be fewer than the configured roles. */
 function shownNode(node: Node): ShownNode {
-  const { app, loaded, config, roles, facts } = node;
+  const { loaded, config, roles, facts } = node;
   const serving = facts.brokerInstance?.serving;
   return {
-    app,
+    ...listeningNode(node),
     loaded,
     config: { ...config, roles: [...roles] },
-    addresses: addressesOf(node),
     brokers: serving?.broker.cluster,
     processes: serving?.processes?.stats,
   };

@@ -3,6 +3,7 @@
 
 import { relative } from 'node:path';
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
+import { addressesOf } from '../node/broker-instance.js';
 import { listenersOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
@@ -16,31 +17,49 @@ import {
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { type Row, rows } from '../terminal/text-table.js';
 
-export interface ShownNode extends Pick<Node, 'app' | 'loaded' | 'config'> {
+interface ListeningNode extends Pick<Node, 'app' | 'config'> {
   readonly addresses: ReadonlyMap<string, string>;
+  readonly directLinkAddress?: string | undefined;
+}
+
+export const listeningNode = (node: Pick<Node, 'app' | 'config' | 'addresses' | 'facts'>): ListeningNode => ({
+  app: node.app,
+  config: node.config,
+  addresses: addressesOf(node),
+  directLinkAddress: node.facts.brokerInstance?.directLinkAddress,
+});
+
+export interface ShownNode extends ListeningNode, Pick<Node, 'loaded'> {
   /** The brokers of the cluster; undefined for a standalone broker. */
   readonly brokers?: ServingBrokers | undefined;
   /** The listener processes; undefined if the server runs as a single process. */
   readonly processes?: readonly unknown[] | undefined;
 }
 
-/** Returns the banner as log lines. */
-export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): string[] {
-  const { config, addresses, brokers, processes } = node;
+/** Describes every port that the node has open. */
+export function describePorts(node: ListeningNode): string {
+  const { addresses, directLinkAddress } = node;
   const listeners = listenersOf(node).map(
     ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
   );
   const http = addresses.get('http');
   const grpc = addresses.get('grpc');
-  const endpoints = [
+  return [
     ...listeners,
     ...kafkaAddresses(node).map(({ address, suffix }) => `Kafka at ${address}${suffix}`),
     ...(http === undefined
       ? []
       : [`${hasDashboard(node) ? 'dashboard, ' : ''}health, status, metrics at http://${http}`]),
     ...(grpc === undefined ? [] : [`cluster (gRPC) at ${grpc}`]),
-  ];
-  const lines = [`roles: ${describeRoles(config)}`, `listening: ${endpoints.join(', ')}`];
+    ...(directLinkAddress === undefined ? [] : [`cluster (direct link between brokers) at ${directLinkAddress}`]),
+  ].join(', ');
+}
+
+/** Returns the banner as log lines. */
+export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): string[] {
+  const { config, addresses, brokers, processes } = node;
+  const http = addresses.get('http');
+  const lines = [`roles: ${describeRoles(config)}`, `listening: ${describePorts(node)}`];
   const { backend, etcd } = config.meta;
   if (backend === 'etcd')
     lines.push(`metadata: etcd at ${etcd.endpoints.join(', ')}, under ${etcd.namespace}${config.cluster_name}/`);
@@ -55,7 +74,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   if (http !== undefined && hasDashboard(node))
     lines.push(`dashboard login URL: ${suggestedCommand(node, 'dashboard')}`);
   const { subscribe, publish } = exampleCommands(node);
-  if (listeners.length > 0) lines.push(`try: ${subscribe}    and in another terminal: ${publish}`);
+  if (listenersOf(node).length > 0) lines.push(`try: ${subscribe}    and in another terminal: ${publish}`);
   return lines;
 }
 
@@ -105,7 +124,7 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
   return [title, '', ...rows(shown, columns)];
 }
 
-const kafkaAddresses = ({ addresses }: ShownNode): { address: string; suffix: string }[] =>
+const kafkaAddresses = ({ addresses }: ListeningNode): { address: string; suffix: string }[] =>
   [...addresses].flatMap(([key, address]) =>
     key.startsWith('kafka') ? { address, suffix: key === 'kafka' ? '' : ' (TLS)' } : [],
   );
