@@ -51,9 +51,9 @@ describe('a variable', () => {
   });
 
   it.each([
-    ['queues.email-jobs.filter = "a"\nqueues.Email_Jobs.filter = "b"', CONSUMERS, 'several names match'],
-    ['queues.email-jobs.filter = "a"', { ROBUSTMQ_QUEUES__EMAIL_JOBS__FILTER: 'b' }, 'a declaration of its own'],
-    ['', { ...CONSUMERS, ROBUSTMQ_MQTT__TOPICS__SHARE_GROUPS: 'email-jobs filter=a' }, 'another variable has a list'],
+    ['queues.email-jobs.filter = "a"\nqueues.Email_Jobs.filter = "b"', CONSUMERS, 'fits more than one'],
+    ['queues.email-jobs.filter = "a"', { ROBUSTMQ_QUEUES__EMAIL_JOBS__FILTER: 'b' }, 'defines a new entry'],
+    ['', { ...CONSUMERS, ROBUSTMQ_MQTT__TOPICS__SHARE_GROUPS: 'email-jobs filter=a' }, 'a list in another variable'],
   ])('keeps its name beside %j, with a warning', (toml, variables, why) => {
     const { config, warnings } = load(toml, variables);
     expect(Object.keys(config.queues)).toContain('email_jobs');

@@ -12,18 +12,17 @@ export const topics = z
     ),
     auto_subscribe: setting(
       z.array(z.string()).max(64).prefault([]),
-      `Subscriptions that are added for every client when it connects, such as "qos=1 commands/\${clientid}/#". The other options are nl, rap and rh=N.`,
+      `Subscriptions that are added for every client when it connects, such as "qos=1 commands/\${clientid}/#". Options precede the filter: qos=N, nl (No Local), rap (Retain As Published) and rh=N (Retain Handling).`,
     ),
     single_identifier_clients: setting(
       z.array(z.string()).max(100).prefault(['nodered*']),
-      'The ids of clients that cannot handle several Subscription Identifiers in one message; * matches any text. For them, a message that matches several identifiers carries none. The default matches the ids that Node-RED generates.',
+      'The ids of clients that accept at most one Subscription Identifier in a message; * matches any text. If a message would carry several identifiers, these clients get it without any. The default matches the ids that Node-RED generates.',
     ),
     // The list syntax of earlier releases. Each entry is converted to a `[streams.NAME]` table (earlier-lists.ts).
     streams: setting(z.array(z.string()).max(64).prefault([]), 'The earlier form of streams.'),
-    // A topic's limit is its longest allowed silence. Without `silent=`, it is learned from the gaps between messages.
     watch: setting(
       z.array(z.string()).max(256).prefault(['#']),
-      'Topics that raise an alarm below $silent/ when they stop. "sensors/#" learns the limit of each topic, and "freezer/# silent=10m" sets it (1s to 30d). "lab/# silent=off" excludes topics. Other filters must not overlap, except that a plain "#" stands for all other topics. An empty list turns the feature off.',
+      'The filters of the topics to watch. If a topic gets no message for too long, the broker publishes an alarm below $silent/. With "sensors/#", the broker learns how long each topic may be silent from its usual interval. "freezer/# silent=10m" sets that time (1s to 30d), and "lab/# silent=off" excludes topics. A plain "#" covers the topics that no other entry matches. Apart from it and the exclusions, filters must not overlap. An empty list watches nothing.',
     ),
     // The list syntax of earlier releases. Each entry is converted to a `[queues.NAME]` table.
     share_groups: setting(z.array(z.string()).max(2000).prefault([]), 'The earlier form of queues.'),

@@ -91,15 +91,16 @@ export function matchTableNames(
       );
       const why =
         otherNames.length > 1
-          ? 'several names match'
+          ? 'the name of the variable fits more than one of them'
           : isInListVariable
-            ? 'another variable has a list with it'
-            : 'it is a declaration of its own';
+            ? 'one of them is defined in a list in another variable, which cannot be combined with this one'
+            : 'the variable defines a new entry instead of changing an existing one';
+      const similarKeys = otherNames.map((other) => `${parent}.${other}`).join(' or ');
       if (otherNames.length === 1 && !isDeclaration && !isInListVariable)
         renamed.set(assignment, { ...assignment, path: assignment.path.with(depth, otherName) });
       else if (!areAllFromOneVariable(similarUses, assignment))
         warn(
-          `${assignment.origin} sets ${parent}.${name}, not ${otherNames.map((other) => `${parent}.${other}`).join(' or ')}, because ${why}. To name the other one, use the file or --set`,
+          `${assignment.origin} sets ${parent}.${name}, not ${similarKeys}, because ${why}. If you meant ${similarKeys}, move the setting to the configuration file or to --set, where names are spelled exactly`,
         );
     }
   }
