@@ -1,5 +1,6 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { LoginSessions } from '../src/http-api/login-sessions.js';
 import { disconnectClient, getClient, listClients } from '../src/operations/clients.js';
 import {
@@ -223,6 +224,25 @@ it('draws a queue with its whole rate instead of one worker, but only on request
   ]);
 });
 
+it("draws an offline client with its own queued messages, without another client's", async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  for (const clientId of ['few', 'many']) {
+    const client = await api.broker.connect({ clientId, properties: { sessionExpiryInterval: 3600 } });
+    await client.subscribe(`${clientId}/#`, { qos: 1 });
+    client.disconnect();
+  }
+  await api.call(getMessageFlow);
+  const publisher = await api.broker.connect();
+  for (let n = 0; n < 20; n++) publisher.publish({ topicName: n % 4 === 0 ? 'few/1' : 'many/1', qos: 1 });
+  await api.broker.idle();
+  await api.broker.advance('1s');
+  expect((await api.call(getMessageFlow)).body.subscribers).toMatchObject([
+    { clientId: 'many', queuedMessages: 15, queuedMessagesIsExact: true },
+    { clientId: 'few', queuedMessages: 5, queuedMessagesIsExact: true },
+  ]);
+});
+
 it.each([false, true])(
   'refuses mistakes, and changes that the configuration would undo (dry run: %s)',
   async (dryRun) => {
@@ -241,10 +261,12 @@ it.each([false, true])(
 );
 
 it('warns of a mistaken filter or consumer when a queue is added, and while it has done no job', async () => {
-  await using api = await DashboardFixture.start();
+  const warn = jest.fn(); // a broker without a logger writes these warnings to stderr
+  await using api = await DashboardFixture.start({ broker: { logger: { ...nullLogger, warn } } });
   await api.logIn();
   const { body } = await api.call(addQueue, { name: group, topicFilter: 'jobs/*', consumers: ['ann,bob'] });
   const ofFilter = expect.stringContaining('contains *, which is not a wildcard');
   expect(body.warnings).toEqual([ofFilter, expect.stringContaining('the single consumer "ann,bob"')]);
+  expect(warn.mock.calls.flat()).toEqual(expect.arrayContaining(body.warnings));
   expect((await api.call(listQueues)).body.items[0]?.warnings).toEqual([ofFilter]);
 });

@@ -388,6 +388,7 @@ function flowOf(name: SceneName, clients: readonly ClientSummary[], topics: read
   const firstLevels = [...new Set(topics.map(({ topic }) => topic.split('/')[0] ?? ''))].slice(0, 4);
   const publishers = clients.filter((one) => one.publishedPerSecond && one.deliveryState === 'caughtUp').slice(0, 6);
   const subscribers = clients.filter((one) => one.deliveredPerSecond || one.deliveryState !== 'caughtUp').slice(0, 5);
+  const firstCaughtUp = subscribers.findIndex(({ deliveryState }) => deliveryState === 'caughtUp');
   const edges = (ends: readonly ClientSummary[], messagesPerSecond: number) =>
     ends.map(({ clientId }, index) => ({
       clientId,
@@ -399,8 +400,9 @@ function flowOf(name: SceneName, clients: readonly ClientSummary[], topics: read
     publishers: publishers.map(({ clientId }) => ({ clientId, messagesPerSecond: 400 })),
     otherPublishers: { clientCount: Math.max(0, clients.length - publishers.length), messagesPerSecond: 100 },
     topics: firstLevels.map((topic) => ({ topic, messagesPerSecond: 600 })),
-    subscribers: subscribers.map(({ clientId, deliveryState, queuedMessages }) => ({
+    subscribers: subscribers.map(({ clientId, deliveryState, queuedMessages }, index) => ({
       clientId,
+      ...(index === firstCaughtUp && { shareGroup: { queue: 'workers', memberCount: 12 } }),
       messagesPerSecond: 300,
       deliveryState,
       queuedMessages,

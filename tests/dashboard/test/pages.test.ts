@@ -142,6 +142,30 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
+  test("shows a queue's whole name in the flow diagram", async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(server.url);
+    const name = page.locator('.flow bdi[title="queue workers"]');
+    expect(await name.textContent()).toBe('queue workers');
+    expect(await name.evaluate((one) => one.scrollWidth <= one.clientWidth)).toBe(true);
+    await page.context().close();
+  });
+
+  test("Streams opens on the user's stream instead of the dead letters", async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.route('**/api/v2/streams?*', async (route) => {
+      const list = await (await route.fetch()).json();
+      const [garden, plant] = list.items;
+      const items = [{ ...garden, name: 'refused', topicFilter: '$refused/#' }, { ...garden, state: 'removed' }, plant];
+      await route.fulfill({ json: { ...list, items } });
+    });
+    await page.goto(`${server.url}/#/streams`);
+    expect(await page.locator('td a[aria-current="true"]').first().textContent()).toBe('plant');
+    await page.context().close();
+  });
+
   test('shows problems and their remedies first', async () => {
     server.show('silent-node');
     const { page } = await open(browser, server.url, desk);

@@ -10,6 +10,8 @@ export interface FlowItem {
   readonly id: string;
   /** The text next to the name, such as a rate. */
   readonly note: string;
+  /** Whether the note is more than a rate, although the messages arrive. */
+  readonly isNoteLong?: boolean;
   readonly outcome?: FlowOutcome;
   readonly href?: string;
 }
@@ -61,7 +63,8 @@ export const NAME_HEIGHT = 20;
 export const NOTE_HEIGHT = 16;
 
 /** Whether the note is text rather than a rate. Text goes on a second line, which leaves more room for the name. */
-export const hasTwoLines = ({ outcome = 'arrives' }: FlowItem): boolean => outcome !== 'arrives';
+export const hasTwoLines = ({ outcome = 'arrives', isNoteLong = false }: FlowItem): boolean =>
+  isNoteLong || outcome !== 'arrives';
 
 interface Slot {
   readonly item: FlowItem;

@@ -95,6 +95,7 @@ function subscriberItem(subscriber: MessageFlow['subscribers'][number]): FlowIte
   return {
     id: queue === undefined ? name : `queue ${queue}`,
     note: `${plural(memberCount, queue === undefined ? 'member' : 'worker')}, ${formatCompact(rate)}/s`,
+    isNoteLong: true,
     href: link('queues', { name }),
   };
 }
@@ -102,7 +103,8 @@ function subscriberItem(subscriber: MessageFlow['subscribers'][number]): FlowIte
 function subscriberNote(subscriber: MessageFlow['subscribers'][number]): string {
   if (subscriber.droppedWhileOffline) return 'offline, QoS 0 is dropped';
   const listed = listedBacklogs.value.find(({ kind, name }) => kind === 'session' && name === subscriber.clientId);
-  if (listed && subscriber.queuedMessages > 0 && outcomeOf(subscriber) === 'waits')
+  const isUpperBound = subscriber.queuedMessages > 0 && !subscriber.queuedMessagesIsExact;
+  if (listed && isUpperBound && outcomeOf(subscriber) === 'waits')
     return `${subscriber.deliveryState}, about ${formatInteger(listed.messages)} queued`;
   if (subscriber.deliveryState !== 'caughtUp') return describeClientState(subscriber);
   return `${formatCompact(subscriber.messagesPerSecond)}/s`;

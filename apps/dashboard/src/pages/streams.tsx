@@ -15,7 +15,7 @@ import { StreamBrowser } from './stream-browser.js';
 export function Streams(): JSX.Element {
   const { data, error } = useWholeList<StreamList>('/streams', 3000);
   const name = route.value.query.get('name');
-  const chosen = data?.items.find((stream) => name === null || stream.name === name);
+  const chosen = name === null ? defaultStream(data?.items ?? []) : data?.items.find((one) => one.name === name);
   return (
     <>
       <h1 class="unseen">Streams</h1>
@@ -40,6 +40,12 @@ export function Streams(): JSX.Element {
         ))}
     </>
   );
+}
+
+/** Prefers a stream that still receives the user's messages to a removed one, or to that of the dead letters. */
+function defaultStream(streams: readonly Stream[]): Stream | undefined {
+  const own = streams.filter(({ topicFilter }) => !topicFilter.startsWith('$refused/'));
+  return own.find(({ state }) => state === 'active') ?? own[0] ?? streams[0];
 }
 
 const STORAGE_TYPES = new Map([

@@ -139,6 +139,7 @@ function deliveryStateOf(received: QueryResult<'flow'>['receivers']) {
     shareGroup: received[0]?.shareGroup,
     deliveryState: state,
     queuedMessages,
+    queuedMessagesIsExact: received.every(({ waiting, isWaitingExact = waiting === 0 }) => isWaitingExact),
     droppedWhileOffline: state === 'offline' && !outcomes.has('away') && queuedMessages === 0,
   };
 }

@@ -14,7 +14,7 @@ import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-qu
 import { describeSilence } from './silent-topics.js';
 
 /** How long a node reads its log to count queues exactly. The dashboard requests the list every few seconds. */
-const QUEUE_COUNT_MS = { one: 400, list: 100 } as const;
+const QUEUE_COUNT_MS = { one: 400, list: 100, flow: 50 } as const;
 
 /** The maximum size of a payload in the topic tree. */
 const ROW_VALUE_BYTES_MAX = 1024;
@@ -210,10 +210,14 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
     };
   },
   flow: async ({ topics: requested, groupSubscribers = false }) => {
-    const { receivers, more } = await brokerOf(node).admin.flowTo(requested, { groupSubscribers });
+    const { admin } = brokerOf(node);
+    const { receivers, more } = await admin.flowTo(requested, { groupSubscribers });
     const busiest = [...receivers].sort((a, b) => b.rate - a.rate).slice(0, FLOW_RECEIVERS_MAX);
+    // `waiting` includes the messages of other clients in the same part of the log.
+    const queued = new Set(busiest.filter(({ waiting }) => waiting > 0).map(({ clientId }) => clientId));
+    const lengths = await admin.queueLengths(queued, QUEUE_COUNT_MS.flow);
     return {
-      receivers: busiest.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })),
+      receivers: busiest.map(({ clientId, ...rest }) => ({ client: clientId, ...rest, ...lengths.get(clientId) })),
       more: more + receivers.length - busiest.length,
     };
   },

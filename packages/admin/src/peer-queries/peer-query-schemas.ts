@@ -409,6 +409,7 @@ export const QUERIES = {
           rate: z.number(),
           fate: deliveryOutcome,
           waiting: z.number(),
+          isWaitingExact: z.boolean().optional(),
         }),
       ),
       /** The number of receivers omitted. */

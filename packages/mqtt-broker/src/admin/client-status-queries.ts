@@ -131,7 +131,7 @@ export class ClientStatusQueries {
       if (clientId > (after ?? '')) first.offer({ clientId, client, amount: 0 });
     }
     const listed = first.items.flatMap(({ client }) => ('sinceMs' in client ? [] : client));
-    const lengths = await this.#countQueues(listed, query.countMs);
+    const lengths = await this.countQueues(listed, query.countMs);
     const clients: ClientReport[] = [];
     await forEachTimeSliced(clock, first.items, ({ client }) => {
       clients.push('sinceMs' in client ? workerReport(client) : reportOf(client, about, lengths.get(client)));
@@ -140,7 +140,7 @@ export class ClientStatusQueries {
   }
 
   /** Counts the unsent messages, including those of replays. What exceeds the budget is estimated. Never rejects. */
-  async #countQueues(sessions: readonly Session[], budgetMs: number | undefined): Promise<Map<Session, QueueLength>> {
+  async countQueues(sessions: readonly Session[], budgetMs: number | undefined): Promise<Map<Session, QueueLength>> {
     const { log, clock } = this.#deps;
     if (budgetMs === undefined) return new Map();
     const counter = new BacklogCounter(log, budgetMs);
@@ -174,7 +174,7 @@ export class ClientStatusQueries {
 
   /** See ClientsQuery for `countMs`. */
   async of(session: Session, countMs?: number): Promise<ClientDetails> {
-    const length = (await this.#countQueues([session], countMs)).get(session);
+    const length = (await this.countQueues([session], countMs)).get(session);
     const { delivery, expirySeconds, link, subscriptions, will } = session;
     const about = this.#aboutAll();
     const payloadWaits = (link?.port.payloadWaits ?? []).map(({ direction, bytes, sinceMs }) => ({
@@ -331,7 +331,7 @@ function stateOf({ clientId, link, delivery }: Session, { losing }: About): Clie
   return delivery.waiting.messages > 0 ? 'slow' : 'now';
 }
 
-type QueueLength = Pick<ClientReport, 'waiting' | 'isWaitingExact'>;
+export type QueueLength = Pick<ClientReport, 'waiting' | 'isWaitingExact'>;
 
 function estimateQueue({ delivery, durable }: Session): QueueLength {
   const waiting = delivery.waiting.messages;

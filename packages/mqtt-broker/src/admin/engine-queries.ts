@@ -53,6 +53,7 @@ import {
   type ClientDetails,
   ClientStatusQueries,
   type ClientsQuery,
+  type QueueLength,
   type SubscriptionsQuery,
   workerDetails,
 } from './client-status-queries.js';
@@ -489,6 +490,13 @@ export class EngineQueries {
       }
     });
     return { receivers: [...found.values()], more: most };
+  }
+
+  /** @internal Counts the queues of these clients, reading the log for at most `countMs`. Omits unknown clients. */
+  async queueLengths(clientIds: Iterable<string>, countMs: number): Promise<Map<string, QueueLength>> {
+    const sessions = [...clientIds].flatMap((clientId) => this.#deps.sessions.get(clientId) ?? []);
+    const lengths = await this.#clients.countQueues(sessions, countMs);
+    return new Map(Array.from(lengths, ([{ clientId }, length]) => [clientId, length]));
   }
 
   #queueOf(subscription: string): string | undefined {
