@@ -214,7 +214,10 @@ describe('A limit on', () => {
     const client = await at.broker.connect();
     expect((await client.subscribe(topicName)).reasonCodes).toEqual([ReasonCode.topicFilterInvalid]);
     client.publish({ topicName, qos: 1 });
-    expect((await client.receive('puback')).reasonCode).toBe(ReasonCode.topicNameInvalid);
+    expect(await client.receive('puback')).toMatchObject({
+      reasonCode: ReasonCode.topicNameInvalid,
+      properties: { reasonString: why },
+    });
     client.publish({ topicName, qos: 2 });
     expect((await client.receive('pubrec')).reasonCode).toBe(ReasonCode.topicNameInvalid);
     client.publish({ topicName });

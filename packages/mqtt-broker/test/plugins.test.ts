@@ -56,6 +56,49 @@ describe('authenticate', () => {
   });
 });
 
+describe('a refused request', () => {
+  const errorFor = (topic: string) => (topic === 'plugin' ? new Error('a private detail') : null);
+  const plugin = assigning({
+    authorizePublish: (_client, { topic }, done) => done(errorFor(topic)),
+    authorizeSubscribe: (_client, asked, done) => done(errorFor(asked.topic), asked),
+  });
+  const options = {
+    auth: { acl: { rules: ['deny all rule', 'allow all #'] } },
+    hooks: {
+      onPublish: ({ topicName }) => (topicName === 'hook' ? 'deny' : 'allow'),
+      onSubscribe: ({ topicFilter }) => (topicFilter === 'hook' ? 'deny' : 'allow'),
+    },
+  } satisfies Parameters<typeof start>[1];
+
+  it.each([
+    ['rule', 'the access rules do not allow it'],
+    ['plugin', 'a plug-in of the broker refused it'],
+    ['hook', 'a hook or an authorizer of the broker refused it'],
+  ])('tells an MQTT 5 client that a %s has refused it', async (topicName, reasonString) => {
+    await using broker = await start([plugin], options);
+    const client = await broker.connect();
+    expect(await client.subscribe(['other', topicName])).toMatchObject({
+      reasonCodes: [0, 0x87],
+      properties: { reasonString: `"${topicName}": ${reasonString}` },
+    });
+    const refusal = { reasonCode: 0x87, properties: { reasonString } };
+    client.publish({ topicName, qos: 2 });
+    expect(await client.receive('pubrec')).toMatchObject(refusal);
+    client.publish({ topicName: 'retained', payload: 'delays the next ack', retain: true, qos: 1 });
+    client.publish({ topicName, qos: 1 });
+    expect([await client.receive('puback'), await client.receive('puback')]).toMatchObject([{}, refusal]);
+  });
+
+  it('is acknowledged to an MQTT 3 client, also behind a pending ack', async () => {
+    await using broker = await start([plugin], options);
+    const client = await broker.connect({ version: 4 });
+    client.publish({ topicName: 'retained', payload: 'delays the next ack', retain: true, qos: 1 });
+    client.publish({ topicName: 'plugin', qos: 1 });
+    await broker.idle();
+    expect(client.pending.map(({ type }) => type)).toEqual(['puback', 'puback']);
+  });
+});
+
 describe('authorizePublish and authorizeSubscribe', () => {
   it('of all plug-ins run in order, between two checks of the access rules', async () => {
     const seen: string[] = [];

@@ -297,7 +297,7 @@ describe('A refusal', () => {
     client.publish({ topicName: '$SYS/x', qos: 1 });
     const puback = await client.receive('puback');
     expect(puback).toMatchObject({ reasonCode: ReasonCode.notAuthorized });
-    expect(puback.properties?.reasonString).toBe('the access rules do not allow it');
+    expect(puback.properties?.reasonString).toBe('topics below $SYS are reserved for the broker');
   });
 });
 

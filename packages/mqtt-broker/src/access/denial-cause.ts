@@ -1,5 +1,5 @@
-// Determines the reason for a denial, for the log. Authorizers return no reason, so the rules are evaluated again. This
-// happens only when a log line is actually written.
+// Determines the reason for a denial. Authorizers return no reason, so the rules are evaluated again. This happens only
+// when a log line or a Reason String is actually written.
 
 import type { Acl } from './acl.js';
 import { type Authorizer, type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';
@@ -37,10 +37,32 @@ export class DenialCause {
     return why;
   }
 
+  /**
+   * Returns the Reason String for the client, or undefined if the access rules deny the request. It names only what has
+   * refused, because a rule or a plug-in's error may reveal something. Call it before takeExplanation().
+   */
+  forClient(client: ClientIdentity, request: DeniedRequest): string | undefined {
+    const { action, topic } = request;
+    if (this.#explained.get(client)?.has(`${action} ${topic}`)) return 'a plug-in of the broker refused it';
+    const reserved = this.#whyReserved(client, request);
+    if (reserved !== undefined) return reserved;
+    const isByRules =
+      this.#acl?.whyDenied(client, action, withoutPrefix(topic)) !== undefined ||
+      (action === 'subscribe' && this.#acl?.whyNotMember(client, topic) !== undefined);
+    return isByRules ? undefined : 'a hook or an authorizer of the broker refused it';
+  }
+
+  #whyReserved(client: ClientIdentity, { action, topic: requested }: DeniedRequest): string | undefined {
+    const topic = withoutPrefix(requested);
+    const isReserved = action === 'publish' && this.#reserved.mayPublish(client, topic, NO_PACKET) === 'deny';
+    return isReserved ? `topics below ${topic.split('/', 1)[0]} are reserved for the broker` : undefined;
+  }
+
+  /** Returns the reason for the log. */
   of(client: ClientIdentity, { action, topic: requested }: DeniedRequest): string {
     const topic = withoutPrefix(requested);
-    if (action === 'publish' && this.#reserved.mayPublish(client, topic, NO_PACKET) === 'deny')
-      return `topics below ${topic.split('/', 1)[0]} are reserved for the broker`;
+    const reserved = this.#whyReserved(client, { action, topic: requested });
+    if (reserved !== undefined) return reserved;
     const why = this.#acl?.whyDenied(client, action, topic);
     const ofGroup = action === 'subscribe' ? this.#acl?.whyNotMember(client, requested) : undefined;
     if (why === undefined) return ofGroup ?? 'a hook, an application authorizer or the HTTP authorizer denies it';

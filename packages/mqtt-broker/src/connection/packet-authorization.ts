@@ -133,8 +133,8 @@ const REFUSALS = {
 } as const;
 
 /**
- * Logs a rejected request. Only the log has the details: the client gets at most a reason code, and an MQTT 3 publisher
- * gets nothing.
+ * Logs a rejected request. Only the log has the details: an MQTT 5 client learns at most what has refused it, and an
+ * MQTT 3 publisher gets nothing.
  */
 export function reportRefused(
   { denials, limitReporter }: Pick<ConnectionDeps, 'denials' | 'limitReporter'>,

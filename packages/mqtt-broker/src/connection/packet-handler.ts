@@ -11,6 +11,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import type { DeniedRequest } from '../access/denial-cause.js';
 import type { Uploader } from '../delivery/inbound-memory-budget.js';
 import { DISCARD_MS, type SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
@@ -675,8 +676,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   #refusePublish(link: LinkToSession, packet: PublishPacket): void {
     this.#deps.counters.publishRefused++;
-    reportDenied(this.#deps, this.#owner, { action: 'publish', topic: packet.topicName });
-    link.onPublish(packet, NOT_AUTHORIZED); // keeps acknowledgements in order
+    const request = { action: 'publish', topic: packet.topicName } as const;
+    const reasonString = packet.qos === 0 ? undefined : this.#reasonStringOf(request);
+    reportDenied(this.#deps, this.#owner, request);
+    link.onPublish(packet, { refusal: ReasonCode.notAuthorized, reasonString }); // keeps acknowledgements in order
+  }
+
+  #reasonStringOf(denied: DeniedRequest): string | undefined {
+    return this.#owner.version === 5 ? this.#deps.denialCause.forClient(this.#owner, denied) : undefined;
   }
 
   /**
@@ -741,8 +748,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   #subscribe(link: LinkToSession, packet: SubscribePacket, judged: readonly AuthorizedRequest[]): void {
     assert(judged.length === packet.subscriptions.length, 'each filter must have a decision');
-    const final = { ...packet, subscriptions: judged.map(({ request }) => request) };
     const refused = judged.filter(({ answer }) => answer !== 'allow');
+    // A SUBACK has one Reason String, so only the first refusal needs a text.
+    const [first] = refused;
+    const explained = first?.answer === 'deny' && {
+      ...first.request,
+      reasonString: this.#reasonStringOf({ action: 'subscribe', topic: first.request.topicFilter }),
+    };
+    const final = { ...packet, subscriptions: judged.map((one) => (one === first && explained) || one.request) };
     this.#deps.counters.subscribeRefused += refused.length;
     for (const { request, answer } of refused) {
       const asked = { action: 'subscribe', topic: request.topicFilter } as const;
@@ -774,4 +787,3 @@ interface AuthorizedPublish {
 }
 
 const NO_FILTER = 'the rewrite rule produces no valid topic filter for this client';
-const NOT_AUTHORIZED = { refusal: ReasonCode.notAuthorized } as const;

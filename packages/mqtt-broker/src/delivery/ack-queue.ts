@@ -72,12 +72,14 @@ export class AckQueue implements OrderedAcks {
 
   /**
    * Sends the ack, or queues it after the pending acks. An MQTT 3 client treats every ack as success. So use a failure
-   * code only for an unauthorized publish, which the client must not retry. [MQTT311-3.3.5-2]
+   * code only for an unauthorized publish, which the client must not retry. [MQTT311-3.3.5-2] Only MQTT 5 clients get
+   * `text`.
    */
-  acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
+  acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode, text?: string): void {
     assert(packetId !== 0, 'an acknowledged packet must have an id');
-    if (this.#waiting === undefined) this.#write(packetId, qos, reason);
-    else this.push({ packetId, qos, answer: reason, acks: this });
+    if (this.#waiting === undefined) this.#write(packetId, qos, reason, text);
+    else if (text === undefined || this.version !== 5) this.push({ packetId, qos, answer: reason, acks: this });
+    else this.push({ packetId, qos, answer: reason, acks: this, refusal: text });
   }
 
   /**
@@ -90,7 +92,7 @@ export class AckQueue implements OrderedAcks {
     text?: string,
     cause: CloseCause = 'broker',
   ): void {
-    if (this.version === 5) this.acknowledge(packetId, qos, reason);
+    if (this.version === 5) this.acknowledge(packetId, qos, reason, text);
     else this.#link.port.disconnect(reason, cause, text);
   }
 

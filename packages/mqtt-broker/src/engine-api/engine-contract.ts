@@ -74,6 +74,8 @@ export const NO_PACKET = 0;
 export interface PublishDecisions {
   /** If set, the message is discarded and its ack carries this reason code. */
   readonly refusal?: ReasonCode;
+  /** Replaces the default text of `refusal`. */
+  readonly reasonString?: string | undefined;
   /** The delay before the message is published; 0 publishes it immediately. */
   readonly delaySeconds?: number;
 }

@@ -119,6 +119,8 @@ export interface SubscriptionRequest {
   readonly retainHandling: RetainHandling;
   /** The filter that the client has sent, if a hook or plug-in has replaced it. The client unsubscribes with it. */
   readonly requestedFilter?: string | undefined;
+  /** @internal Why the request is denied, if the default text of its reason code would be wrong. */
+  readonly reasonString?: string | undefined;
 }
 
 export interface SubscribePacket {

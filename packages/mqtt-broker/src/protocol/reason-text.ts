@@ -1,7 +1,7 @@
 import { ReasonCode } from './reason-codes.js';
 
 const TEXTS = new Map<ReasonCode, string>([
-  [ReasonCode.unspecifiedError, 'the broker could not store it; try again'],
+  [ReasonCode.unspecifiedError, 'the broker could not process it; try again'],
   [ReasonCode.implementationSpecificError, 'storage failed; try again'],
   [ReasonCode.notAuthorized, 'the access rules do not allow it'],
   [ReasonCode.serverBusy, 'the broker is overloaded; try again later'],

@@ -241,7 +241,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
       if (terms?.refusal === undefined) this.#receive(packet, terms);
       else this.published++;
     } else if (qos === 1) {
-      if (terms?.refusal !== undefined) this.#refuse(packet.packetId, 1, terms.refusal);
+      if (terms?.refusal !== undefined) this.#refuse(packet.packetId, 1, terms.refusal, terms.reasonString);
       else if (this.#isWithinReceiveMaximum(1)) this.#receive(packet, terms);
     } else this.#onPublishQoS2(packet, terms);
   }
@@ -498,7 +498,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
       return; // its ack is already pending
     else if (known !== undefined)
       this.acks.acknowledge(packetId, 2, ReasonCode.success); // duplicate: acknowledge again
-    else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal);
+    else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal, terms.reasonString);
     else if (this.#isWithinReceiveMaximum(2)) {
       this.#deps.qos2Tracker.begin(this.session);
       this.#receive(packet, terms);
@@ -531,10 +531,10 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
    * Rejects a packet that the connection has already checked and logged. An unauthorized packet is acknowledged even in
    * MQTT 3, so that the client does not retry it.
    */
-  #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
+  #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode, text: string | undefined): void {
     this.published++; // a flood of refused messages is load too
-    if (reason === ReasonCode.notAuthorized) this.acks.acknowledge(packetId, qos, reason);
-    else this.acks.refuse({ packetId, qos }, reason);
+    if (reason === ReasonCode.notAuthorized) this.acks.acknowledge(packetId, qos, reason, text);
+    else this.acks.refuse({ packetId, qos }, reason, text);
   }
 
   #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {

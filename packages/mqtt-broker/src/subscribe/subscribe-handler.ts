@@ -308,8 +308,9 @@ export class SubscribeHandler {
     return { codes, granted, reasonString };
   }
 
-  #explain(reasonCode: ReasonCode, { link }: Session, { topicFilter }: SubscriptionRequest): Refused {
-    const why = link && reasonCode === ReasonCode.notAuthorized && this.#deps.whyNotMember(link.port, topicFilter);
+  #explain(reasonCode: ReasonCode, { link }: Session, { topicFilter, reasonString }: SubscriptionRequest): Refused {
+    const isDenied = reasonCode === ReasonCode.notAuthorized;
+    const why = reasonString ?? (link && isDenied && this.#deps.whyNotMember(link.port, topicFilter));
     return why ? { reasonCode, why } : refused(reasonCode);
   }
 
