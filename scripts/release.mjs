@@ -3,7 +3,7 @@
 // finally commits and tags it. It publishes nothing: .github/workflows/release.yml does that for a pushed tag.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './distribution/bundled-runtime.mjs';
@@ -93,7 +93,9 @@ function recordRelease() {
       run('env', [...env, process.execPath, join(root, 'scripts/jest.mjs'), test], join(root, folder));
   };
   runTests(); // against the previous recordings, so that a new recording cannot hide a breaking change
-  writeFileSync(join(root, 'tests/e2e/last-release.txt'), `${commit}\n`);
+  const lastRelease = join(root, 'tests/e2e/last-release.txt');
+  copyFileSync(lastRelease, join(root, 'tests/e2e/release-before-last.txt'));
+  writeFileSync(lastRelease, `${commit}\n`);
   runTests('RELEASE=1');
   run(join(root, 'node_modules/.bin/biome'), ['format', '--write', 'tools/tidy/test/promised-names.json'], root);
   run(process.execPath, [join(root, 'tests/acceptance/write-past.mjs'), commit, launcher]);

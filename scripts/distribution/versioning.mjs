@@ -5,16 +5,19 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 
 /** Where the version is written outside the workspace's packages: a file, and the text that precedes the version. */
-export const VERSION_MENTIONS = {
+const VERSION_MENTIONS = {
   'package.json': /"version": "/,
   'packages/mqtt-broker/src/broker-version.ts': /BROKER_VERSION = '/,
   'packages/mqtt-broker/api-report.md': /BROKER_VERSION = "/,
   'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
-  'README.md': /robust-server-/,
-  'docs/install.md': /(?:robustmq(?:-chart)?|robust-server)[-_]/,
-  'docs/embed.md': /robustmq-/,
-  'docs/run.md': /robust-server /,
 };
+/** What precedes the version in the manual: the name of a release file, or of the program in its output. */
+const MANUAL_MENTION = /(?:robustmq(?:-chart)?|robust-server)[-_ ]/;
+
+function manualPages(root) {
+  const docs = readdirSync(join(root, 'docs'), { recursive: true }).filter((file) => file.endsWith('.md'));
+  return ['README.md', ...docs.map((file) => join('docs', file))];
+}
 
 export const pendingChangesets = (root) =>
   readdirSync(join(root, '.changeset')).filter((file) => file.endsWith('.md') && file !== 'README.md');
@@ -52,7 +55,8 @@ export function applyChangesets(root) {
   execFileSync(process.execPath, [changeset, 'version'], { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] });
   const { version } = JSON.parse(read('apps/robust-server/package.json'));
   if (version === previous) return version;
-  for (const [path, before] of Object.entries(VERSION_MENTIONS)) {
+  const inManual = manualPages(root).map((path) => [path, MANUAL_MENTION]);
+  for (const [path, before] of [...Object.entries(VERSION_MENTIONS), ...inManual]) {
     const mention = new RegExp(`(?<=${before.source})${previous.replaceAll('.', '\\.')}`, 'g');
     writeFileSync(join(root, path), read(path).replace(mention, version));
   }

@@ -1,12 +1,21 @@
 // Helpers for rolling upgrades: the server of an earlier release, and the wait between two nodes.
 
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { until } from './eventually.js';
 
+const commitIn = (file: string): string => readFileSync(new URL(`../${file}`, import.meta.url), 'utf8').trim();
+
 /** The commit of the last release, as `npm run release` records it. */
-export const LAST_RELEASE = readFileSync(new URL('../last-release.txt', import.meta.url), 'utf8').trim();
+export const LAST_RELEASE = commitIn('last-release.txt');
+
+const hasChangesets = readdirSync(new URL('../../../.changeset', import.meta.url)).some(
+  (file) => file.endsWith('.md') && file !== 'README.md',
+);
+
+/** The release that users upgrade from. Until a changeset is added, the sources are the last release itself. */
+export const PREVIOUS_RELEASE = hasChangesets ? LAST_RELEASE : commitIn('release-before-last.txt');
 
 /** Builds the release once. If build-earlier.mjs cannot, reports why the test is skipped and returns undefined. */
 export function launcherOf(commit: string): string | undefined {

@@ -4,7 +4,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
-import { LAST_RELEASE, launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { configureShards, untilShards } from '../src/message-shards.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -16,7 +16,7 @@ const WITHOUT_API_V2 = 'fbbe0072';
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
 const WORKER = { ...DASHBOARD, clientId: 'worker' };
 
-const releases = [...new Set([LAST_RELEASE, WITHOUT_MESSAGE_SHARDS, WITHOUT_API_V2])].map((release) => [
+const releases = [...new Set([PREVIOUS_RELEASE, WITHOUT_MESSAGE_SHARDS, WITHOUT_API_V2])].map((release) => [
   release,
   launcherOf(release),
 ]);

@@ -1,6 +1,6 @@
 // A cluster with split roles is upgraded machine by machine under traffic, with an unchanged configuration, and is
-// then downgraded in the same way. From 0.8.0 on, the configuration is stored in the cluster, and remote workers
-// run.
+// then downgraded in the same way. With the previous release, the configuration is stored in the cluster, and remote
+// workers run.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp } from '../src/clients.js';
-import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { eventually, until } from '../src/eventually.js';
 import { KEYED_QUEUE, startKeyedJobs } from '../src/keyed-jobs.js';
 import { expectCommands, publish, publishTraffic, rejectJobs, segmentBytes, subscribe } from '../src/queued-traffic.js';
@@ -32,7 +32,7 @@ const STORED_FILE = `${BROKER_FILE}journal.compaction_interval = "2s"\nquotas.al
 const RELEASES = [
   { version: '0.6.0', ids: 'explicit ids', isStored: false, launcher: launcherOf('38cb1336') ?? '' },
   { version: '0.7.0', ids: 'join', isStored: false, launcher: launcherOf('323a410b') ?? '' },
-  { version: '0.8.0', ids: 'join', isStored: true, launcher: launcherOf('b312c225') ?? '' },
+  { version: 'the previous release', ids: 'join', isStored: true, launcher: launcherOf(PREVIOUS_RELEASE) ?? '' },
 ];
 
 afterEach(cleanUp);
