@@ -12,7 +12,7 @@ await runApp(
   {
     name: 'broker-only',
     summary:
-      'The RobustMQ MQTT broker without the metadata service, to which it connects through meta.peers. Unless roles is set, it stores messages itself if no other node has the journal role.',
+      'The RobustMQ MQTT broker without the metadata service, to which it connects through --join or meta.peers. Unless roles is set, it stores messages itself if no other node has the journal role.',
     version: __ROBUSTMQ_VERSION__,
     pages: __BROKER_ONLY_PAGES__,
     supportedRoles: ['broker', 'journal'],

@@ -21,7 +21,7 @@ import { introduceOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
 const LATE_FOUNDER =
   'rejected a node with an empty directory that tried to bootstrap, because this cluster already exists. To join, it needs meta.join = true and a node_id that was never used';
 const FOREIGN_NODE =
-  'rejected a node of another cluster that tried to bootstrap with this node: correct its cluster_name or its meta.peers';
+  'rejected a node of another cluster that tried to bootstrap with this node: correct its cluster_name, join or meta.peers';
 
 export interface ClaimedNode {
   readonly file: IdentityFile;

@@ -16,7 +16,7 @@ export function checkTarget({ meta, storage }: Config): void {
   if (storage.type !== 'journal') throw refuse(`storage.type is ${storage.type}, and must be journal`);
   if (meta.backend === 'etcd') throw refuse('meta.backend is etcd, and must be the embedded metadata service');
   if (meta.peers.size > 1 || meta.join)
-    throw refuse('the settings name other nodes. Import on a single node, then add the others with meta.join = true');
+    throw refuse('the settings name other nodes. Import on a single node, then add the others to its cluster');
 }
 
 export function fillStores(config: Config, fill: (stores: ImportStores) => Promise<void>): Promise<void> {

@@ -93,7 +93,7 @@ const MESSAGE_BYTES_MAX = 72 * MiB;
 const KEEPALIVE_EVERY_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 5000;
 
-const WRONG_CLUSTER = 'rejected a node of another cluster: correct its cluster_name or its meta.peers';
+const WRONG_CLUSTER = 'rejected a node of another cluster: correct its cluster_name, join or meta.peers';
 const DUPLICATE_NODE_ID =
   'another process was started with the node_id of this node: give it a different node_id, or stop one of them';
 

@@ -125,6 +125,7 @@ describe('the file grpc.secret beside the configuration', () => {
     const open = service('');
     expect(open.warnings()).toEqual([expect.stringContaining('grpc.secret is not set')]);
     expect(load(open).warnings).toEqual([]);
+    expect(service('join = ["a", "b"]').warnings()).toEqual([]); // a generated secret would not be the cluster's
     const inline = service(`grpc.secret = "${SECRET}"`);
     expect(inline.warnings()).toEqual([]);
     chmodSync(inline.file, 0o644);
@@ -403,7 +404,10 @@ describe('mistakes', () => {
     [{ set: ['roles=king'] }, 'roles.0 must be one of'],
     [{ set: ['meta.election_ms=300'] }, 'meta.election_ms must be at least four times meta.heartbeat (100ms)'],
     [{ set: ['meta.peers.2=a:1'] }, 'does not list this node (node_id 1), which has the meta role'],
-    [{ program: { roles: ['broker'] } }, 'meta.peers is required without the meta role'],
+    [
+      { program: { roles: ['broker'] } },
+      'join is required without the meta role: list the nodes that have it, such as --join',
+    ],
     [{ set: [...ETCD, 'roles=meta,broker'] }, 'roles contains meta, but meta.backend is etcd'],
     [{ set: [...ETCD], program: { roles: ['meta'] } }, 'roles contains meta, but meta.backend is etcd'],
     [{ set: ['meta.backend=etcd'] }, 'meta.etcd.endpoints is required because meta.backend is etcd'],

@@ -88,6 +88,16 @@ it('a missing secret and the sample of the manual are refused, and plaintext mus
   expect(await tlsOf(`grpc.secret=${OLD}`, 'grpc.tls.from_secret=false')).toBeUndefined();
 });
 
+it('a node that has joined asks for the secret of its cluster, and does not advise a new one', async () => {
+  const own = { node_id: 1, address: 'a:1228', is_detected: false, is_founder: true, peers: { 1: 'a:1228' } };
+  const record = { id: randomUUID(), cluster_name: 'plant', list: ['a:1228'], from_secret: true };
+  writeFileSync(join(directory, 'join.json'), JSON.stringify({ ...record, assignment: { ...own, roles: ['meta'] } }));
+  const error = await loadClusterTls(load(`data_path=${directory}`).config).catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: 'CONFIG_INVALID', message: expect.stringContaining('its nodes were started') });
+  expect(error.message).not.toContain('openssl');
+  await expect(tlsOf()).rejects.toThrow('If the cluster has no secret yet, generate one');
+});
+
 /** A server without a secret, so that only the certificates decide. */
 async function serve(tls: ClusterTls | undefined) {
   const unused = () => Promise.reject(new Error('not called'));

@@ -49,6 +49,12 @@ it('a node of another cluster does not start', async () => {
   expect(said).toEqual([expect.stringContaining('rejected a node of another cluster')]);
 });
 
+it('names join instead of meta.peers on a node that was started with it', async () => {
+  const { record } = await nodeThere();
+  const node = newcomer(['join=127.0.0.1:1', 'cluster_name=theirs', 'data_path=/nonexistent']);
+  await expect(checkAgainstRegisteredNodes(node, [record])).rejects.toThrow('correct cluster_name or join');
+});
+
 it('a node with a duplicate id waits for the other node, which is notified', async () => {
   const { said, record } = await nodeThere();
   await checkAgainstRegisteredNodes(newcomer(['node_id=3', 'cluster_name=ours']), [record]);

@@ -142,7 +142,7 @@ export const updateMember = defineOperation({
     await setMemberAddress({ id, address }, leader, context).catch(asRefusal);
     const unverified = `Node ${id} does not respond at ${address} yet. Start it there, and check \`members list\`.`;
     return {
-      message: `Node ${id} has the address ${address}. List it in meta.peers on all nodes.`,
+      message: `Node ${id} has the address ${address}. List it in join or meta.peers on all nodes.`,
       warnings: occupant === undefined ? [unverified] : [],
     };
   },

@@ -156,7 +156,7 @@ function planFactor(state: ClusterState, change: z.infer<typeof FactorChange>): 
   if (to > from && to > available)
     throw conflict(
       `A replication factor of ${to} needs ${to} journal nodes that are online, not draining and not full, but the cluster has ${available}.`,
-      'Add or start nodes first; see `journal nodes`. A node that was started on its own counts after a restart with its peers in meta.peers.',
+      'Add or start nodes first; see `journal nodes`. A node that was started on its own counts after a restart with its peers in join or meta.peers.',
     );
   const plan = planOf(
     state,

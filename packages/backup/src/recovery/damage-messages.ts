@@ -32,7 +32,7 @@ const losesData = ({ lostMessages, lostChanges, mayLackChanges }: DirectoryDamag
   lostMessages.length + lostChanges > 0 || mayLackChanges;
 
 const replaceNodeAdvice = [
-  'remove it from the cluster on another node, then start it with an empty data_path, meta.join = true and an unused node_id',
+  'remove it from the cluster on another node, then start it with an empty data_path, and --join, or an unused node_id and meta.join = true',
 ];
 
 function shown(lines: readonly string[]): string[] {

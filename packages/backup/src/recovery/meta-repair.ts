@@ -42,7 +42,9 @@ export async function repairMeta(
     return result({ ...done, applied: true }, [
       ...(isConfirmed ? linesOf(done) : []),
       `done; the original files are backed up in ${done.backup}`,
-      `start this node, then add nodes: each with meta.join = true, an empty directory, and an id other than ${done.lost.join(', ')}`,
+      config.join
+        ? 'start this node, then add nodes: each with an empty directory, and the usual --join command'
+        : `start this node, then add nodes: each with meta.join = true, an empty directory, and an id other than ${done.lost.join(', ')}`,
     ]);
   } catch (error) {
     throw metaDirectoryError(error);

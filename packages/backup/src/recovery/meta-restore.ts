@@ -50,7 +50,7 @@ export async function restoreMeta(
   await auditOffline(config, `restored the metadata from ${file}`);
   result({ nodeId, keys, revision, takeOver }, [
     `done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`,
-    'start it, then add nodes: each with meta.join = true, an empty directory, and a unique id',
+    'start it, then add nodes: each with an empty directory, and --join, or a unique node_id and meta.join = true',
   ]);
   return EXIT_CODES.ok;
 }

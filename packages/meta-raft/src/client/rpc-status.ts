@@ -105,7 +105,7 @@ const ADVICE = {
     login: 'Give the shared secret the cluster was started with.',
     majority: 'Is a majority of the nodes running?',
     address:
-      'Is this the gRPC address of a metadata node? On a node without the meta role, a command needs the meta.peers of that node: pass its --config or --set flags.',
+      "Is this the gRPC address of a metadata node? On a node without the meta role, a command needs that node's join or meta.peers: pass its --data-path, --config or --set flags.",
   },
   etcd: {
     certificate:

@@ -202,8 +202,9 @@ function* embeddedConflicts({ roles, meta, node_id, join }: DependentSettings): 
   }
   if (!hasMeta && meta.peers.size === 0 && join === undefined) {
     yield {
-      path: ['meta', 'peers'],
-      message: 'is required without the meta role: list the nodes that have it, such as meta.peers.1=127.0.0.1:1228',
+      path: ['join'],
+      message:
+        'is required without the meta role: list the nodes that have it, such as --join meta1,meta2,meta3. If the cluster has explicit node ids, set meta.peers instead',
     };
   }
   if (meta.etcd.endpoints.length > 0) {

@@ -119,12 +119,17 @@ export function assertSendableSecret(secret: string | undefined): void {
  */
 export function assertClusterSecret({
   join,
+  meta,
   grpc: { secret, additional_secret, tls },
-}: Pick<Settings, 'join' | 'grpc'>): void {
+}: Pick<Settings, 'join' | 'grpc'> & Partial<Pick<Settings, 'meta'>>): void {
+  // With `join`, only the cluster assigns peers.
+  const hasJoined = join !== undefined && meta !== undefined && meta.peers.size > 0;
   if (secret === undefined && (tls.from_secret || (join !== undefined && tls.ca === undefined)))
     throw new RuntimeError(
       'CONFIG_INVALID',
-      'the secret of the cluster is required: set ROBUSTMQ_GRPC__SECRET or grpc.secret to the same value on every node. To generate one: openssl rand -hex 32',
+      hasJoined
+        ? "the secret of the cluster is required, because this node has joined one: set ROBUSTMQ_GRPC__SECRET to the value with which its nodes were started, or pass the node's configuration file with --config"
+        : 'the secret of the cluster is required: set ROBUSTMQ_GRPC__SECRET or grpc.secret to the same value on every node. If the cluster has no secret yet, generate one: openssl rand -hex 32',
     );
   if (tls.from_secret && (secret === SAMPLE_SECRET || additional_secret === SAMPLE_SECRET))
     throw new RuntimeError(

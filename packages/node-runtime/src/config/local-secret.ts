@@ -13,7 +13,7 @@ import { RuntimeError } from '../errors.js';
 import type { Settings } from './schema.js';
 
 interface LoadedSettings {
-  readonly config: Pick<Settings, 'grpc'>;
+  readonly config: Pick<Settings, 'grpc' | 'join'>;
   readonly origins: ReadonlyMap<string, string>;
   readonly file?: string | undefined;
   readonly warnings?: readonly string[];
@@ -42,11 +42,14 @@ export function withLocalSecret<Loaded extends LoadedSettings>(
     return withServiceWarning(loaded, isInFile ? permissionWarning(file) : undefined);
   }
   const secretFile = join(dirname(file), 'grpc.secret');
-  if (!existsSync(secretFile))
+  if (!existsSync(secretFile)) {
+    // With `join`, a node cannot run without the secret of its cluster, so a new one would be wrong.
+    if (config.join !== undefined) return loaded;
     return withServiceWarning(
       loaded,
       `grpc.secret is not set, so ${EXPOSURE_CONSEQUENCE}. Run this as root, and restart the server: openssl rand -hex 32 | install --mode=640 --group=robustmq /dev/stdin ${secretFile}`,
     );
+  }
   const grpc = { ...config.grpc, secret: readSecret(secretFile) };
   return withServiceWarning(
     { ...loaded, config: { ...config, grpc }, origins: new Map(origins).set('grpc.secret', secretFile) },

@@ -10,7 +10,7 @@ import type { Config } from '../config/schema.js';
 import type { RpcTls } from './rpc-tls.js';
 import { loadTlsFiles } from './tls-files.js';
 
-type TlsSettings = Pick<Config, 'cluster_name' | 'grpc' | 'join'>;
+type TlsSettings = Pick<Config, 'cluster_name' | 'grpc' | 'join'> & Partial<Pick<Config, 'meta'>>;
 
 /** Returns undefined for plaintext. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. @internal */
 export async function loadClusterTls(config: TlsSettings): Promise<ClusterTls | undefined> {

@@ -71,6 +71,7 @@ export async function checkAgainstRegisteredNodes(node: Node, registered: readon
     peers.close();
   }
   if (foreign === undefined) return;
-  const text = `the nodes of meta.peers belong to the cluster "${foreign.cluster}", and this one to "${clusterName}": correct cluster_name or meta.peers`;
+  const setting = config.join ? 'join' : 'meta.peers';
+  const text = `the nodes of ${setting} belong to the cluster "${foreign.cluster}", and this one to "${clusterName}": correct cluster_name or ${setting}`;
   throw new RuntimeError('CONFIG_INVALID', text);
 }

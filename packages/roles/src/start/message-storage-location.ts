@@ -62,7 +62,7 @@ async function decideFromOtherNodes(
       return mustStoreMessages(here, found);
     }
     steps.reportWait(
-      `waiting up to ${ROLES_MS_MAX / 1000} s for ${listOf(missing)} (meta.peers), which may have the journal role; otherwise this node stores messages itself`,
+      `waiting up to ${ROLES_MS_MAX / 1000} s for ${listOf(missing)} (${config.join ? 'join' : 'meta.peers'}), which may have the journal role; otherwise this node stores messages itself`,
     );
     await pause(clock, POLL_INTERVAL_MS, signal);
     signal.throwIfAborted();
