@@ -50,8 +50,9 @@ it('changesets become the next version in every file that names it, and a sectio
   const { version } = JSON.parse(read('package.json'));
   const next = version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
   const changelog = read('CHANGELOG.md');
-  files.push('docs/reference/new-page.md');
-  writeFileSync(join(copy, 'docs/reference/new-page.md'), `install robust-server-${version}-linux-x64\n`);
+  const page = join('docs', 'reference', 'added.md'); // any page may name a release file
+  files.push(page);
+  writeFileSync(join(copy, page), `install robust-server-${version}-linux-x64\n`);
   writeChangeset(copy, 'first', '- Fixed: Cost $& more.\r\n\r\n- Changed: A default.');
 
   const invalid = ['  a wrapped line', 'Prose.', '- No heading.', '- Removed: A flag.', '- Fixed:'];
