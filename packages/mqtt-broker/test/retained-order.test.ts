@@ -321,6 +321,25 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
     expect((await test.read(client)).filter((text) => text.startsWith('jobs'))).toEqual(['jobs 2', 'jobs 3']);
   });
 
+  it('leave the queue the send window while they have QoS 0 and wait for a slow connection', async () => {
+    await using test = await start();
+    for (let n = 0; n < 40; n++) await test.publish(`b/${n}`, 'x'.repeat(30_000), 0);
+    const client = await behind(test);
+    client.link.freeze();
+    sendSubscribe(client, 'b/#', 1);
+    await test.idle();
+    const topics: string[] = [];
+    for (let round = 0; round < 100 && !topics.includes('b/39'); round++) {
+      topics.push(...arrived(client));
+      acknowledge(client);
+      await test.idle();
+      client.link.thaw();
+      test.clock.setImmediate(() => client.link.freeze()); // after the socket has drained once
+      await test.idle();
+    }
+    expect(topics.filter((one) => one === 'jobs' || one === 'b/39')).toEqual(['jobs', 'jobs', 'jobs', 'b/39']);
+  });
+
   it('let a message pass that would expire', async () => {
     await using test = await start();
     const client = await stalled(test);

@@ -97,6 +97,8 @@ interface Reading {
   waited: boolean;
   /** `missing`: the client was blocked or offline for a while. */
   room: 'there' | 'missing';
+  /** Whether the message at which it was last blocked needs a place in the send window. */
+  needsQuota: boolean;
 }
 
 /** The reads of one session, by topic filter. */
@@ -209,6 +211,7 @@ export class PagedRetainedDelivery {
       replaced: [],
       waited: false,
       room: 'there',
+      needsQuota: subscription.record.qos > 0,
     };
   }
 
@@ -341,8 +344,8 @@ export class PagedRetainedDelivery {
       this.#due.delete(session);
       if (this.#reading(session, budget) === 'more') this.#due.add(session);
       else if (!this.isReading(session)) this.#deps.orders.of(session)?.advance();
-      const first = this.#readings.get(session)?.first;
-      session.delivery.setRetainedWaiting(first !== undefined && first.subscription.record.qos > 0);
+      // Messages at QoS 0 would never use their reservation, which would grow to the whole send window.
+      session.delivery.setRetainedWaiting(this.#readings.get(session)?.first?.needsQuota === true);
       if (this.#isSpent(budget)) return; // all sessions share the budget
     }
   }
@@ -424,7 +427,10 @@ export class PagedRetainedDelivery {
     while (reading.at < reading.page.length) {
       const stored = this.#stillDue(session, reading);
       if (stored !== undefined) {
-        if (this.#sendNext(session, reading, { stored, terms, nowMs }) === 'blocked') return 'blocked';
+        if (this.#sendNext(session, reading, { stored, terms, nowMs }) === 'blocked') {
+          reading.needsQuota = lowerQoS(stored.qos, terms.qos) > 0;
+          return 'blocked';
+        }
         budget.bytes -= stored.bytes.length;
       }
       reading.at++;
