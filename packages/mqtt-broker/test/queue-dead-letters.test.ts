@@ -276,6 +276,25 @@ it('retries and dismisses dead letters on a full disk', async () => {
   expect(await done(queues().get('q'))).toMatchObject({ deadLetters: 0, jobs: { waiting: 0 } });
 });
 
+it.each([0, 5])('keeps a dead letter whose retry fails on a full disk, behind %d that wait', async (waiting) => {
+  await start();
+  await fail(jobs(2));
+  for (const topicName of jobs(waiting)) await done(test.broker.publish({ topicName, payload: '', qos: 1 }));
+  const full = fillDisk();
+  await fail();
+  await done(queues().retry('q', 'all'));
+  full.mockRestore();
+  test.failAppends('DISK_FULL'); // even the reserve is used up for a while
+  expect(await fail()).toEqual(jobs(2));
+  test.failAppends(undefined);
+  fillDisk();
+  await test.advance('2s');
+  expect(await deadTopics()).toEqual(jobs(2));
+  await done(queues().retry('q', [await idOf(0)]));
+  expect(await succeed()).toEqual(['jobs/0']);
+  expect(await done(queues().dismiss('q', 'all'))).toMatchObject({ count: 1 });
+});
+
 it('refuses a selection that could be mistaken for all, and an unknown queue', async () => {
   await start();
   for (const selection of [undefined, 'an-id', {}, { topicFilter: 'a/#/b' }, [1]])

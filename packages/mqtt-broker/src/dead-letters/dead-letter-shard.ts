@@ -119,7 +119,11 @@ export class DeadLetterShard {
   }
 
   /** Replaces any earlier dead letters of these jobs, and their retry requests. */
-  async add(queue: string, letters: readonly { id: string; letter: Message; isRequested?: boolean }[]): Promise<void> {
+  async add(
+    queue: string,
+    letters: readonly { id: string; letter: Message; isRequested?: boolean }[],
+    priority?: 'reclaim',
+  ): Promise<void> {
     this.#created ??= this.#deps.storage.createShard(this.#id, { cleanup: 'compact' }).catch((error: unknown) => {
       this.#created = undefined;
       throw error;
@@ -130,6 +134,7 @@ export class DeadLetterShard {
         { key: `letter/${queue}/${id}`, payload: encodeStoredMessage(letter) },
         ...(isRequested ? [{ key: `retry/${queue}/${id}`, payload: REQUESTED }] : []),
       ]),
+      priority,
     );
   }
 

@@ -108,7 +108,10 @@ export class DeadLetterStore {
       const isJob = jobId !== undefined && (progress.isAdded || sharePolicies.isQueue(name));
       await publishPath.publishLocal(isJob ? withJobId(letter, jobId, progress.isAdded ? 'queue' : 'stream') : letter);
     } catch (error) {
-      if (!(error instanceof StorageError && error.code === 'RECORD_TOO_LARGE')) throw error;
+      const code = error instanceof StorageError ? error.code : undefined;
+      // The stream has had a copy of this job. Waiting for another would prevent the retry that can free the disk.
+      if (code === 'DISK_FULL' && failed.isRetried && progress.isAdded) return;
+      if (code !== 'RECORD_TOO_LARGE') throw error;
       this.#checkStream();
       letter = toDeadLetter(failed, 'truncated');
       await publishPath.publishLocal(letter);
@@ -129,13 +132,14 @@ export class DeadLetterStore {
   }
 
   /** Resolves with false if only the stream can keep the dead letter. */
-  async #addToQueue({ name, jobId: id }: FailedMessage, letter: DeadLetterMessage): Promise<boolean> {
+  async #addToQueue({ name, jobId: id, isRetried }: FailedMessage, letter: DeadLetterMessage): Promise<boolean> {
     const { shard, sharePolicies, mayAdd, clock } = this.#deps;
     const isWhole = subscriptionOf(letter) !== '';
-    if (id === undefined || !isWhole || !sharePolicies.isQueue(name) || !shard.hasCapacity(name.group) || !mayAdd())
-      return false;
+    const fitsIndex = isRetried || shard.hasCapacity(name.group);
+    if (id === undefined || !isWhole || !sharePolicies.isQueue(name) || !fitsIndex || !mayAdd()) return false;
     const stored = { ...letter, publisherId: '', publishedAtMs: Math.floor(clock.wallTime()), expiresAtMs: undefined };
-    await shard.add(name.group, [{ id, letter: stored }]);
+    // A retried dead letter can be neither retried nor dismissed until it is replaced, which frees as much as it takes.
+    await shard.add(name.group, [{ id, letter: stored }], isRetried ? 'reclaim' : undefined);
     return true;
   }
 }

@@ -16,6 +16,8 @@ export interface FailedMessage {
   readonly reason: string;
   readonly attempts: number;
   readonly jobId?: string | undefined;
+  /** Whether the job is a retried dead letter, which the new one replaces. */
+  readonly isRetried?: boolean;
 }
 
 export type DeadLetterMessage = Pick<Message, 'topicName' | 'payload' | 'qos' | 'retain' | 'properties'>;

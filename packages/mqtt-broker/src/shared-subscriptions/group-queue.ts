@@ -84,6 +84,8 @@ interface GivenUpMessage {
   readonly attempts: number;
   /** Undefined for a QoS 2 message that a session owns. */
   readonly jobId?: string;
+  /** Whether the job is a retried dead letter. */
+  readonly isRetried?: boolean;
 }
 
 /** State that all groups of a broker share. */
@@ -876,7 +878,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   #givenUp(item: GroupMessage, message: OutgoingMessage, failure: Failure): GivenUpMessage {
     const { attempts } = item.history;
     const jobId = item.id ?? this.#deps.jobIds.of(message, item.at);
-    return { name: this.#source.name, message, reason: describeFailure(failure), attempts, jobId };
+    const isRetried = item.letter !== undefined;
+    return { name: this.#source.name, message, reason: describeFailure(failure), attempts, jobId, isRetried };
   }
 
   /** The backlog ends with its group, so as many waiting dead letters as fit into memory move there. */

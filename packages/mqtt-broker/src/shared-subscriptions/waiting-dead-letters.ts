@@ -36,6 +36,8 @@ export class WaitingDeadLetters {
   readonly #deps: WaitingDeadLettersDeps;
   /** Oldest first. */
   readonly #letters = new Set<PendingLetter>();
+  /** Those that replace a stored dead letter. They may use the disk reserve, and so do not wait behind the others. */
+  readonly #replacing = new Set<PendingLetter>();
   /** The letters that are being stored. */
   #batch: readonly PendingLetter[] = [];
   #isRunning = false;
@@ -54,6 +56,7 @@ export class WaitingDeadLetters {
 
   add(letter: PendingLetter): void {
     this.#letters.add(letter);
+    if (letter.item.letter !== undefined) this.#replacing.add(letter);
     this.#deps.node.scheduled++;
     if (!this.#isRunning) void this.#run();
   }
@@ -73,6 +76,7 @@ export class WaitingDeadLetters {
   }
 
   #delete(letter: PendingLetter): void {
+    this.#replacing.delete(letter);
     if (this.#letters.delete(letter)) this.#deps.node.scheduled--;
   }
 
@@ -80,14 +84,14 @@ export class WaitingDeadLetters {
     this.#isRunning = true;
     while (this.size > 0) {
       await pause(this.#deps.clock, RETRY_MS);
-      await this.#round();
+      await this.#round(this.#replacing.values());
+      await this.#round(this.#letters.values());
     }
     this.#isRunning = false;
   }
 
   /** Each batch doubles after a success, so a round that finds no space reads only a few messages. */
-  async #round(): Promise<void> {
-    const letters = this.#letters.values();
+  async #round(letters: Iterator<PendingLetter>): Promise<void> {
     let lettersMax = 1;
     for (let refusals = 0; refusals < REFUSALS_MAX; ) {
       const batch = takeBatch(letters, lettersMax);
