@@ -44,6 +44,29 @@ describe('A delayed PUBLISH', () => {
     expect(topicsOf(reader)).toEqual(['a due']);
   });
 
+  it('is not overtaken by a smaller one if the reserve cannot take it yet', async () => {
+    await using broker = await start();
+    const reader = await broker.connect({
+      clientId: 'r',
+      cleanStart: false,
+      properties: { sessionExpiryInterval: 600 },
+    });
+    await reader.subscribe('a', { qos: 1 });
+    for (const payload of ['first', 'large', 'small'])
+      await broker.broker.publish({ topicName: '$delayed/5/a', payload, qos: 1 });
+    const append = broker.storage.append.bind(broker.storage);
+    jest.spyOn(broker.storage, 'describeSpace').mockResolvedValue({ bytes: 0, freeBytes: 0 });
+    const full = jest.spyOn(broker.storage, 'append').mockImplementation(async (shard, records, options) => {
+      if (records.some(({ payload }) => Buffer.from(payload).includes('large')))
+        throw new StorageError('DISK_FULL', 'the disk is full');
+      return await append(shard, records, options);
+    });
+    await broker.advance('6s');
+    full.mockRestore();
+    await broker.advance('2s');
+    expect(topicsOf(reader)).toEqual(['a first', 'a large', 'a small']);
+  });
+
   it('reaches its topic after the delay, in order of due time', async () => {
     await using broker = await start();
     const watcher = await broker.connect();

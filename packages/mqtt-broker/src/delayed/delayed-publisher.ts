@@ -381,6 +381,8 @@ export class DelayedPublisher {
         return;
       }
       const due = taken.filter((entry) => !this.#retryQueue.takes(entry));
+      const sharesTopic = new Set(due.map(({ topicHash }) => topicHash)).size < due.length;
+      const pace = sharesTopic && (await this.#mayLackSpace(due)) ? 'serial' : 'concurrent';
       const read = await Promise.allSettled(due.map((entry) => store.read(entry)));
       const nowMs = clock.wallTime();
       // Clients of other brokers may have retained a message on the topic since the due time. Wait for those writes, so
@@ -393,24 +395,32 @@ export class DelayedPublisher {
         byTopic.set(entry.topicHash, ofTopic);
         ofTopic.push({ entry, read: at(read, i) });
       }
-      await Promise.all([...byTopic.values()].map((ofTopic) => this.#fireInOrder(ofTopic)));
+      await Promise.all([...byTopic.values()].map((ofTopic) => this.#fireInOrder(ofTopic, pace)));
       await Promise.all(this.#removals.splice(0));
     }
   }
 
+  /** Returns whether the messages may need the disk reserve, which can reject one and then accept a later one. */
+  async #mayLackSpace(due: readonly DelayedEntry[]): Promise<boolean> {
+    const { storage, shards } = this.#deps;
+    const space = await storage.describeSpace(at(shards.ids, 0)).catch(() => ({ freeBytes: 0 }));
+    const bytes = due.reduce((sum, entry) => sum + entry.bytes, 0);
+    return space?.freeBytes !== undefined && space.freeBytes < 2 * bytes; // the journal writes each record twice
+  }
+
   /**
    * Publishes the messages of one topic in order. The first message is awaited, so that a storage outage blocks the
-   * rest. Later QoS 1 and 2 messages run concurrently. A QoS 0 message is always awaited: it is deleted before it is
+   * rest. Later QoS 1 and 2 messages may run concurrently. A QoS 0 message is always awaited: it is deleted before it is
    * published, so later messages could otherwise overtake it.
    */
-  async #fireInOrder(ofTopic: readonly Due[]): Promise<void> {
+  async #fireInOrder(ofTopic: readonly Due[], pace: 'serial' | 'concurrent'): Promise<void> {
     const inFlight: Promise<void>[] = [];
     for (const [i, one] of ofTopic.entries()) {
       const isOursAlone = this.#aloneFromMs !== undefined && one.entry.dueAtMs > this.#aloneFromMs;
       const fired = this.#fireOrHold(isOursAlone && !this.#producers.has(one.entry) ? one : await this.#search(one));
       inFlight.push(fired);
       const next = ofTopic[i + 1];
-      if (i === 0 || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
+      if (i === 0 || pace === 'serial' || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
     }
     await Promise.all(inFlight);
   }
