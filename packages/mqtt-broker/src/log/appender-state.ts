@@ -3,6 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import type { AppendRecord, AppendResult, Offset, Producer, ShardId } from '@robustmq/storage-adapter';
+import { freesSpace } from '@robustmq/storage-adapter/internal';
 import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { SearchedRange } from './ambiguous-append-resolver.js';
 
@@ -61,6 +62,8 @@ export interface AppenderShard<P> {
   lastRefused: Batch<P> | undefined;
   /** The number of in-flight batches whose outcome is `lost`. */
   lost: number;
+  /** Set from a DISK_FULL until a batch is stored that is not only deletions. */
+  isFull: boolean;
   /** State of the search for the first in-flight batch, after its response was lost. */
   search: 'none' | 'running' | Timer;
   /** Timeout for the batches that are `waiting`. */
@@ -85,6 +88,15 @@ export function searchedRange<P>({ id, end, inFlight }: AppenderShard<P>): Searc
 /** Returns whether a sent batch may still fail, because its response was lost or an earlier batch was rejected. */
 export function isInDoubt<P>({ lost, lastRefused }: AppenderShard<P>): boolean {
   return lost > 0 || lastRefused !== undefined;
+}
+
+/** Returns whether the records must not share a batch with those `before`, nor be in flight together with them. */
+export function mustStayApart<P>(
+  { isFull }: AppenderShard<P>,
+  before: Batch<P> | undefined,
+  records: readonly AppendRecord[],
+): boolean {
+  return isFull && before !== undefined && freesSpace(before) !== freesSpace({ records });
 }
 
 /** Releases what a batch held, once it has been removed from `inFlight`. */

@@ -84,6 +84,32 @@ it('appends nothing after a rejected record until its owner is notified of all r
   expect(appender.isBusy(0)).toBe(false);
 });
 
+it('keeps deletions apart from other records while the disk is full, and in their order', async () => {
+  const { clock, answers, told, appender } = await newAppender();
+  const answer = async (given: number | StorageError) => {
+    expect(answers).toHaveLength(1);
+    answers.shift()?.(given);
+    await clock.advanceAndSettle(20_000);
+  };
+  const send = (...publications: string[]) => {
+    for (const one of publications)
+      appender.enqueue(0, { key: 'a', payload: Buffer.from(one === 'deletion' ? '' : one) }, one);
+    appender.flush(0);
+  };
+  const full = new StorageError('DISK_FULL', 'the disk is full');
+  send('first');
+  await answer(full);
+  send('second', 'deletion', 'third');
+  await answer(full);
+  await answer(10);
+  send('deletion');
+  send('last');
+  answers.shift()?.(11);
+  await clock.advanceAndSettle(1);
+  expect(told).toEqual(['first refused', 'second refused', 'deletion at 10', 'third at 11']);
+  expect(answers).toHaveLength(2); // there is space again
+});
+
 it('preserves the order of records that a rejection handler appends', async () => {
   const clock = new ManualClock();
   const storage = new SlowStorage({ clock });

@@ -19,20 +19,24 @@
 //   - With `failAfterRefused`, a failed record also fails the later records that were enqueued before the failure was
 //     reported. Otherwise the publisher's retry could change their order. Storage enforces this rule for batches that
 //     were already sent, and this class enforces it for the rest.
+//   - A full disk accepts deletions, but would fail them along with a rejected record in their batch or just before
+//     them. So while it is full, deletions and other records take turns.
 
 import { ArrivalRate } from '@robustmq/stdx/arrival-rate';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type {
-  AppendOptions,
-  AppendRecord,
-  AppendResult,
-  Offset,
-  Producer,
-  ShardId,
-  ShardStorage,
+import {
+  type AppendOptions,
+  type AppendRecord,
+  type AppendResult,
+  type Offset,
+  type Producer,
+  type ShardId,
+  type ShardStorage,
+  StorageError,
 } from '@robustmq/storage-adapter';
+import { freesSpace } from '@robustmq/storage-adapter/internal';
 import { BackpressureGate, backpressureKinds, NO_LIMITS } from '../limits/backpressure-gate.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import {
@@ -50,6 +54,7 @@ import {
   type BatchOutcome,
   isInDoubt,
   lastSent,
+  mustStayApart,
   type OrderedAfter,
   onBatchRemoved,
   recordFence,
@@ -169,6 +174,7 @@ export class ShardAppender<P> {
       inFlight: [],
       lastRefused: undefined,
       lost: 0,
+      isFull: false,
       search: 'none',
     });
   }
@@ -205,6 +211,7 @@ export class ShardAppender<P> {
     const accumulated = target.accumulating?.bytes ?? 0;
     // Send a large record in its own batch.
     if (accumulated > 0 && accumulated + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
+    if (target.isFull && mustStayApart(target, target.accumulating, [record])) this.#submit(target);
     const batch = target.accumulating ?? this.#open(target);
     batch.delayMs = batch.records.length === 0 ? delayMs : Math.min(batch.delayMs, delayMs);
     const waits = delayMs > 0 && this.#delayable.record(this.#clock.now(), delayMs) === 'frequent';
@@ -325,13 +332,20 @@ export class ShardAppender<P> {
     if (!batch) return; // already submitted
     assert(batch.records.length > 0, 'a batch must not be empty');
     target.accumulating = undefined;
-    const followsWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting'; // preserves order
-    const mustWait = followsWaiting || (this.#failAfterRefused === 'refused' && isInDoubt(target));
+    const before = target.inFlight.at(-1);
+    const mustWait =
+      before?.outcome.kind === 'waiting' || // preserves order
+      (this.#failAfterRefused === 'refused' && isInDoubt(target)) ||
+      mustStayApart(target, before, batch.records);
     target.inFlight.push(batch);
     if (mustWait) {
       batch.outcome = { kind: 'waiting' };
-      target.waitLimit ??= this.#clock.setTimer(WAITING_MS_MAX, () => this.#refuseWaiting(target));
+      this.#limitWait(target);
     } else this.#send(target, batch);
+  }
+
+  #limitWait(target: AppenderShard<P>): void {
+    target.waitLimit ??= this.#clock.setTimer(WAITING_MS_MAX, () => this.#refuseWaiting(target));
   }
 
   /** Fails the waiting batches. They were never sent to storage, so they are definitely not stored. */
@@ -342,14 +356,18 @@ export class ShardAppender<P> {
   }
 
   #sendWaiting(target: AppenderShard<P>): void {
-    const isAnyWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting';
+    const { inFlight } = target;
+    const isAnyWaiting = inFlight.at(-1)?.outcome.kind === 'waiting';
     if (isAnyWaiting && isInDoubt(target)) return;
     target.waitLimit?.cancel();
     target.waitLimit = undefined;
     if (!isAnyWaiting) return;
-    const waiting = target.inFlight.filter(({ outcome }) => outcome.kind === 'waiting');
-    for (const batch of waiting) batch.outcome = { kind: 'under-way' };
-    for (const batch of waiting) this.#send(target, batch);
+    const from = inFlight.findIndex(({ outcome }) => outcome.kind === 'waiting');
+    const to = inFlight.findIndex(({ records }, i) => i >= from && mustStayApart(target, inFlight[i - 1], records));
+    if (to >= 0) this.#limitWait(target);
+    const due = inFlight.slice(from, to < 0 ? undefined : to);
+    for (const batch of due) batch.outcome = { kind: 'under-way' };
+    for (const batch of due) this.#send(target, batch);
   }
 
   #send(target: AppenderShard<P>, batch: Batch<P>): void {
@@ -441,6 +459,7 @@ export class ShardAppender<P> {
   #stored(target: AppenderShard<P>, batch: Batch<P>, { firstOffset }: Pick<AppendResult, 'firstOffset'>): void {
     assert(batch.publications.length === batch.records.length, 'each record must have a publication');
     this.#leave(target, batch);
+    target.isFull &&= freesSpace(batch);
     const shard = this.#shards.indexOf(target);
     if (firstOffset < target.end) {
       this.#repeated(batch, shard, firstOffset);
@@ -478,6 +497,7 @@ export class ShardAppender<P> {
   }
 
   #failed(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
+    target.isFull ||= error instanceof StorageError && error.code === 'DISK_FULL';
     const reason = batch.producer === undefined ? errorForLaterRecords(error) : undefined;
     const takesOthers = this.#failAfterRefused === 'refused' && reason !== undefined;
     // Collect these first. A failure handler may append immediately (a will, for example), which would submit the
