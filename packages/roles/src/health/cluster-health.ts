@@ -16,6 +16,7 @@ import type { Observation } from '../node-state/peer-monitor.js';
 import { describeMissingRole, type MissingRole, missingRoles } from '../node-table/missing-roles.js';
 import { activeIds, type NodeRow, runningIds, unreachableNodes } from '../node-table/node-rows.js';
 import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from '../status/status-descriptions.js';
+import { BUSY_JOURNAL_ADVICE, hasOfflineJournalNode } from './journal-advice.js';
 
 /**
  * How long redundancy must be reduced before it is a problem, unless a node has failed. Nodes that start together or
@@ -184,7 +185,10 @@ export class ClusterHealth {
     ].filter(Boolean);
     if (findings.length === 0) return undefined;
     const missing = failed.filter(isUnexplained).length + stopped.length;
-    const otherwise = stalled.length > 0 ? 'Run `status` there, and check the disk' : REPLICATION_ADVICE;
+    const replicationAdvice = hasOfflineJournalNode(this.#rows ?? [])
+      ? REPLICATION_ADVICE
+      : `${BUSY_JOURNAL_ADVICE}, if this persists`;
+    const otherwise = stalled.length > 0 ? 'Run `status` there, and check the disk' : replicationAdvice;
     const advice = missing === 0 ? otherwise : missingAdvice(missing);
     const remedies = new Set(misconfigurations.map((one) => one.advice));
     if (slowLinks !== '') remedies.add(SLOW_LINK_ADVICE);

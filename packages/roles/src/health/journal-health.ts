@@ -2,17 +2,18 @@ import type { EngineStatus, RunningJournal } from '@robustmq/journal-engine';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { NodeRow } from '../node-table/node-rows.js';
+import { journalAdvice } from './journal-advice.js';
 import { withAdvice } from './write-monitor.js';
 
 /**
  * The journal is ready while all shards that this node writes accept appends. If a failed disk holds no shards, it is
  * reported, but the journal stays ready.
  */
-export function checkJournal({
-  disks,
-  lostRanges,
-  waitingShards,
-}: Pick<RunningJournal, 'disks' | 'lostRanges' | 'waitingShards'>): CheckResult {
+export function checkJournal(
+  { disks, lostRanges, waitingShards }: Pick<RunningJournal, 'disks' | 'lostRanges' | 'waitingShards'>,
+  nodes: readonly NodeRow[] = [],
+): CheckResult {
   const troubles = disks.flatMap(({ directory, status, shards }) => {
     const trouble = describeProblem(status);
     return trouble === undefined ? [] : [{ shards, status, text: `the journal in ${directory} ${trouble}` }];
@@ -35,7 +36,7 @@ export function checkJournal({
   if (waitingShards > 0)
     return {
       ok: true,
-      detail: `${waitingShards} shards are waiting for takeover by this node, which needs responses from their replicas. If this persists, run \`journal nodes\` and start the nodes that are offline`,
+      detail: `${waitingShards} shards are waiting for takeover by this node, which needs responses from their replicas. ${journalAdvice(nodes)}, if this persists`,
     };
   return { ok: true };
 }

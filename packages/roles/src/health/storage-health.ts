@@ -10,6 +10,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { ExternalShardStorage } from '@robustmq/storage-adapter/external';
 import { SLOW_LINK_ADVICE } from '../node-state/broken-links.js';
+import type { NodeRow } from '../node-table/node-rows.js';
+import { BUSY_JOURNAL_ADVICE, journalAdvice } from './journal-advice.js';
 import { describeFailure, type WriteFailure, WriteMonitor, withAdvice } from './write-monitor.js';
 
 type StorageType = Config['storage']['type'];
@@ -22,10 +24,7 @@ const PROBE_MS_MAX = 800;
 const RECENT_REFUSAL_MS = 30_000;
 
 const ADVICE: Readonly<Record<StorageType, { readonly failing: string; readonly full: string }>> = {
-  journal: {
-    failing: 'Start the journal nodes that are offline (`journal nodes`), or check their disks and network',
-    full: 'Free disk space on the journal nodes',
-  },
+  journal: { failing: BUSY_JOURNAL_ADVICE, full: 'Free disk space on the journal nodes' },
   level: { failing: 'Check the disk of data_path (dmesg)', full: 'Free space on the disk of data_path' },
   memory: { failing: 'Restart this node', full: 'Give this node more memory' },
   postgres: {
@@ -49,8 +48,10 @@ export class StorageHealth {
   readonly #type: StorageType;
   readonly #storage: ShardStorage;
   readonly #monitor: WriteMonitor;
+  readonly #nodes: () => readonly NodeRow[];
 
-  constructor(type: StorageType, storage: ShardStorage, clock: Clock) {
+  constructor(type: StorageType, storage: ShardStorage, clock: Clock, nodes: () => readonly NodeRow[] = () => []) {
+    this.#nodes = nodes;
     this.#type = type;
     this.#storage = storage;
     this.#monitor = new WriteMonitor(clock);
@@ -60,6 +61,11 @@ export class StorageHealth {
   get isFull(): boolean {
     const { failure } = this.#monitor;
     return failure?.kind === 'refused' && failure.error.code === 'DISK_FULL';
+  }
+
+  get #advice(): (typeof ADVICE)[StorageType] {
+    const advice = ADVICE[this.#type];
+    return this.#type === 'journal' ? { ...advice, failing: journalAdvice(this.#nodes()) } : advice;
   }
 
   /** Probes the storage, then checks its writes. Never rejects. */
@@ -79,13 +85,13 @@ export class StorageHealth {
     // time out.
     if (diagnosis !== undefined) return { ok: true, degraded: true, detail: diagnosis };
     if (probeError === undefined) return this.checkWrites();
-    const reason = withAdvice(`the storage ${this.#type} is unavailable: ${probeError}`, ADVICE[this.#type].failing);
+    const reason = withAdvice(`the storage ${this.#type} is unavailable: ${probeError}`, this.#advice.failing);
     return { ok: false, reason };
   }
 
   /** Checks the outcomes of this node's writes, without a request to the storage. */
   checkWrites(): CheckResult {
-    const advice = ADVICE[this.#type];
+    const advice = this.#advice;
     // This node's appends to the remote journal are stalled. Report it as not ready, so that clients move to a node
     // that may still reach the journal.
     const stall = this.#storage instanceof RemoteShardStorage ? this.#storage.stallReason : undefined;

@@ -138,7 +138,7 @@ export async function startJournalRole(
   const fullDiskPoll = new PeriodicTask(async () => fullDisk.refresh(), { clock, intervalMs: FULL_DISK_POLL_MS });
   fullDiskPoll.start();
   const check = () =>
-    withAwaitedDisks(checkJournal(journal), journal.awaitedDisks, {
+    withAwaitedDisks(checkJournal(journal, node.facts.cluster?.nodeTable.rows), journal.awaitedDisks, {
       isBrokerStarting: runsRole(node, 'broker') && node.facts.brokerInstance?.serving === undefined,
     });
   node.health.bind('storage', () => lost.appendTo(fullDisk.appendTo(check())));

@@ -15,6 +15,7 @@ import {
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerClaim } from '../broker-election/active-broker-election.js';
 import { cachedProbe } from '../health/cached-probe.js';
+import { journalStartupAdvice } from '../health/journal-advice.js';
 import { StorageHealth } from '../health/storage-health.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import { type ClusterView, closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
@@ -51,9 +52,6 @@ const BLOCKED_MS_MAX = 300_000;
 /** The broker commits session cursors in the background, so fewer metadata writes matter more than their latency. */
 export const OFFSET_COMMIT_INTERVAL_MS = 100;
 
-const JOURNAL_ADVICE =
-  'Start more nodes that store messages (broker-only, or the journal role): a majority of journal.replication_factor must run';
-
 /** Waits for unavailable storages until the step's deadline. */
 export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal: AbortSignal): Promise<StorageRole> {
   const { config } = node;
@@ -62,6 +60,8 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   const close = closeOnRecovery(node, async () => {
     for (const storage of opened.reverse()) await storage.close();
   });
+  const healthOf = (name: StorageType, storage: ShardStorage) =>
+    new StorageHealth(name, storage, node.clock, () => deps.cluster.nodeTable.rows);
   const open = async (wanted: StorageType): Promise<ShardStorage> => {
     if (wanted === 'journal' && deps.journal && deps.claim.join === undefined) return deps.journal;
     const mayRollBack = wanted === 'redis' || wanted === 'postgres';
@@ -91,14 +91,14 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     if (main instanceof RemoteShardStorage) deps.instance.slowWriters = () => main.slowNodes;
     // A node with the journal role already has a health check for its local journal.
     if (!runsRole(node, 'journal') || type !== 'journal') {
-      const health = new StorageHealth(type, main, node.clock);
+      const health = healthOf(type, main);
       const fullDisk = new FullDiskReport(node, () => health.isFull);
       deps.instance.checks.bind(
         'storage',
         cachedProbe(async () => fullDisk.appendTo(await health.check()), node.clock),
       );
     } else if (main instanceof RemoteShardStorage) {
-      const health = new StorageHealth(type, main, node.clock);
+      const health = healthOf(type, main);
       deps.instance.checks.bind('shards', () => health.checkWrites());
     }
     const others: Partial<Record<StorageType, ShardStorage>> = {};
@@ -106,7 +106,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
       // A `-` prefix discards the messages in that storage.
       const other = await open(rules.includes(`-${name}`) ? 'memory' : name);
       others[name] = other;
-      const health = new StorageHealth(name, other, node.clock);
+      const health = healthOf(name, other);
       deps.instance.checks.bind(
         `storage ${name}`,
         cachedProbe(async () => asDegraded(await health.check()), node.clock),
@@ -189,6 +189,7 @@ function openRemoteJournal(
   // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.
   const nodes = new JournalNodeCache(meta, clock, 'alive', cluster.nodeTable);
   const findNodes = () => nodes.find();
+  const advice = () => journalStartupAdvice(cluster.nodeTable.rows, config.journal.replication_factor);
   return RemoteShardStorage.open(
     {
       clusterName: config.cluster_name,
@@ -209,7 +210,7 @@ function openRemoteJournal(
       nodeId: config.node_id,
       local,
       onWaiting: (error) =>
-        steps.reportWait(error && `waiting for the journal: ${error.message.replace(/\.$/, '')}. ${JOURNAL_ADVICE}`),
+        steps.reportWait(error && `waiting for the journal: ${error.message.replace(/\.$/, '')}. ${advice()}`),
     },
   );
 }
