@@ -1,11 +1,13 @@
-// Tests a channel to a node with two addresses, as a name with an IPv4 and an IPv6 address has.
+// Tests a channel on real sockets.
 
 import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
+import { KiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { GrpcChannel } from '../src/transport/grpc-channel.js';
 import { JOURNAL_SERVICE } from '../src/transport/grpc-service-definitions.js';
 
@@ -14,6 +16,7 @@ async function listen(server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+// A name with an IPv4 and an IPv6 address has two.
 it('closes a silent connection although a later attempt has reached the other address', async () => {
   const first = createServer();
   const second = createServer();
@@ -41,4 +44,33 @@ it('closes a silent connection although a later attempt has reached the other ad
   channel.close();
   first.close();
   second.close();
+});
+
+it('leaves time for a read between the writes of a slow upload', async () => {
+  const node = createHttp2Server();
+  const clock = new ManualClock();
+  const channel = new GrpcChannel(await listen(node), { clock, credentials: undefined });
+  const asIs = (bytes: Buffer) => bytes;
+  const method = { ...JOURNAL_SERVICE.append, requestSerialize: asIs, responseDeserialize: asIs };
+  const call = channel.stream(method, new Metadata());
+  call.on('error', () => {});
+  using _cleanup = {
+    [Symbol.dispose]: () => {
+      call.cancel();
+      channel.close();
+      node.close();
+    },
+  };
+  const setTimer = jest.spyOn(clock, 'setTimer');
+  const written = jest.fn();
+  call.write(Buffer.alloc(256 * KiB), written);
+
+  const [stream] = await once(node, 'stream');
+  clock.advance(300); // the write waits for the flow control window
+  stream.on('error', () => {}).resume();
+  const isPaused = () => setTimer.mock.calls.some(([delayMs]) => delayMs === 1);
+  await until(() => isPaused() || written.mock.calls.length > 0);
+  expect(written).not.toHaveBeenCalled();
+  clock.advance(1);
+  await until(() => written.mock.calls.length > 0);
 });

@@ -51,6 +51,7 @@ export * from './prng.js';
 export * from './process-memory.js';
 export * from './proxy-header.js';
 export * from './rate-limited-log.js';
+export * from './read-pause.js';
 export * from './rendezvous-hash.js';
 export * from './retry.js';
 export * from './send-window.js';

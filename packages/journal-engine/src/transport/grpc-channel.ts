@@ -8,9 +8,11 @@
 
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
 import { type ChannelCredentials, Client, type Metadata, type MethodDefinition } from '@grpc/grpc-js';
 import { channelCredentials } from '@robustmq/meta-raft/client';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { ReadPause } from '@robustmq/stdx/internal/read-pause';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import type { CallResponder, DuplexCall, JournalChannel, StreamKind } from './journal-channel.js';
 
@@ -55,6 +57,8 @@ export class GrpcChannel implements JournalChannel {
     this.#client = new Client(address, channelCredentials(credentials, onConnected), {
       ...CHANNEL_OPTIONS,
       'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,
+      // grpc-js would report up to 1 MiB as written at once, and then write it without a pause for reads.
+      'grpc.per_rpc_retry_buffer_size': 0,
       ...(receiveWindowBytes !== undefined && { 'grpc-node.flow_control_window': receiveWindowBytes }),
     });
   }
@@ -64,7 +68,9 @@ export class GrpcChannel implements JournalChannel {
     metadata: Metadata,
     kind: StreamKind = 'long-lived',
   ): DuplexCall<Request, Response> {
-    return this.#track(this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata), kind);
+    const call = this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
+    pauseForReads(call, this.#clock);
+    return this.#track(call, kind);
   }
 
   call<Request, Response>(
@@ -129,4 +135,14 @@ export class GrpcChannel implements JournalChannel {
     // A call that has timed out must not leave a dead connection to the next one.
     if (this.#openCalls > 0 || hasSilentSocket) this.#scheduleCheck();
   }
+}
+
+/** Wraps `_write`, because a stream begins its next queued write before it calls the callback of the previous one. */
+function pauseForReads(call: Writable, clock: Clock): void {
+  const pause = new ReadPause(clock);
+  const write = call._write.bind(call);
+  call._write = (message, encoding, done) => {
+    const startedMs = clock.now();
+    write(message, encoding, (error) => pause.afterWrite(clock.now() - startedMs, () => done(error)));
+  };
 }

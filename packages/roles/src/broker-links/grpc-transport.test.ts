@@ -31,6 +31,14 @@ it('leaves time for a read between a slow write and the next', () => {
   expect(call.writableLength).toBeGreaterThan(0);
 });
 
+it('leaves time for a read although no single write is slow', () => {
+  const { clock, call, completeAfter } = start();
+  for (let write = 0; write < 3; write++) completeAfter(100);
+  expect(call.writableLength).toBe(0);
+  clock.advance(1);
+  expect(call.writableLength).toBeGreaterThan(0);
+});
+
 it('writes grow while they are fast, and are small after a slow one', () => {
   const { clock, transport, completeAfter } = start();
   const kibWrittenIn = (ms: number) => {

@@ -12,6 +12,7 @@ import {
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { ReadPause } from '@robustmq/stdx/internal/read-pause';
 
 const CLOSED_MESSAGE = 'the gRPC stream is closed';
 /**
@@ -30,6 +31,7 @@ export class GrpcTransport implements ClientTransport {
   readonly closed: Promise<string>;
   readonly #stream: BrokerStream;
   readonly #clock: Clock;
+  readonly #readPause: ReadPause;
   #onClosed: (cause: string) => void = () => {};
   #receiver: TransportReceiver | undefined;
   #queue: Buffer[] = [];
@@ -43,6 +45,7 @@ export class GrpcTransport implements ClientTransport {
 
   constructor(stream: BrokerStream, kind: 'tcp' | 'tls', clock: Clock) {
     this.#clock = clock;
+    this.#readPause = new ReadPause(clock);
     this.#stream = stream;
     this.kind = kind;
     this.peer = { ...stream.peer, scope: 'remote' };
@@ -129,25 +132,21 @@ export class GrpcTransport implements ClientTransport {
   readonly #onWritten = (error?: Error | null): void => {
     if (error) this.#close(errorMessage(error));
     if (this.#state === 'closed') return;
-    if (this.#clock.now() - this.#writeStartedMs >= SLOW_WRITE_MS) {
-      this.#writeBytesMax = WRITE_BYTES_MIN;
-      // Older releases of Node read only between writes, and only if the event loop polls before the next one.
-      this.#clock.setTimer(1, () => this.#endWrite());
-      return;
-    }
-    if (this.#writingBytes === this.#writeBytesMax)
+    const tookMs = this.#clock.now() - this.#writeStartedMs;
+    if (tookMs >= SLOW_WRITE_MS) this.#writeBytesMax = WRITE_BYTES_MIN;
+    else if (this.#writingBytes === this.#writeBytesMax)
       this.#writeBytesMax = Math.min(this.#writeBytesMax + WRITE_BYTES_MIN, STREAM_CHUNK_BYTES_MAX);
-    this.#endWrite();
+    this.#readPause.afterWrite(tookMs, this.#endWrite);
   };
 
-  #endWrite(): void {
+  readonly #endWrite = (): void => {
     if (this.#state === 'closed') return;
     this.pendingBytes -= this.#writingBytes;
     this.#writingBytes = 0;
     if (this.pendingBytes > 0) this.#writeNext();
     else if (this.#state === 'ending') this.#stream.call.end();
     else this.#receiver?.onDrain();
-  }
+  };
 
   #close(cause: string): void {
     if (this.#state === 'closed') return;
