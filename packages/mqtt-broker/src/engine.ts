@@ -176,10 +176,10 @@ export class Engine implements SessionEngine {
    * that are only in memory do not wait.
    */
   async disconnectForShutdown(disconnectAll: () => Promise<void>, untilMs: number): Promise<void> {
-    const { shutdownWills } = this.#deps;
+    const { shutdownWills, cluster } = this.#deps;
     shutdownWills.collect();
     await disconnectAll();
-    await shutdownWills.publish(untilMs);
+    await shutdownWills.publish(untilMs, (dueMs) => cluster.reportLeftWills(dueMs));
   }
 
   close(): Promise<void> {

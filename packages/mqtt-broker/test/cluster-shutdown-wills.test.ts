@@ -67,6 +67,32 @@ describe.each([
   });
 });
 
+describe.each([
+  ['clean', { clientId: 'device' }],
+  ['persistent', durable('device')],
+])('When a peer adopts a %s session, the will that the shutdown left', (_, options) => {
+  it.each([
+    ['replaces an earlier retained message', 'before', 'offline'],
+    ['does not replace a birth under a new client id', 'after', 'online'],
+  ])('%s', async (_, birth, retained) => {
+    const device = await cluster.connect(stopping, { ...options, will: { ...will('offline'), retain: true } });
+    const publishBirth = async () => {
+      await cluster.pass(50);
+      watcher.publish('wills', 'online', { qos: 1, retain: true });
+      await cluster.pass(50);
+    };
+    if (birth === 'before') await publishBirth();
+    await cluster.during(shutDown(device, 0));
+    if (birth === 'after') await publishBirth();
+    await cluster.stop(stopping);
+    await cluster.pass(20_000);
+    const reader = await cluster.connect(peer, { clientId: 'reader' });
+    reader.subscribe('wills');
+    await cluster.pass(1000);
+    expect([watcher.payloads, reader.payloads]).toEqual([['online', 'offline'], [retained]]);
+  });
+});
+
 it.each([0, 1] as const)('A share group passes over a member whose will waits, at QoS %i', async (qos) => {
   const closed = await cluster.connect(stopping, { clientId: 'closed', will: will('offline') });
   const open = await cluster.connect(peer, { clientId: 'open' });

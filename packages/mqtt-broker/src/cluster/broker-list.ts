@@ -100,6 +100,8 @@ export interface BrokerInstance {
   readonly state: 'running' | 'fenced';
   /** Names this instance in storage instead of its node id, so that the name is reused when nodes come and go. */
   readonly slot?: number | undefined;
+  /** When a shutdown began to close its connections, if it left wills for the broker that adopts their sessions. */
+  readonly willsLeftAtMs?: number | undefined;
 }
 
 /**
@@ -197,8 +199,9 @@ function unreachableOf(written: unknown): Unreachability {
   return written as Unreachability; // checked above
 }
 
-export function encodeInstance({ node, lostAtMs, state, slot }: BrokerInstance): Buffer {
-  return Buffer.from(JSON.stringify({ node, lostAt: lostAtMs, fenced: state === 'fenced' || undefined, slot }));
+export function encodeInstance({ node, lostAtMs, state, slot, willsLeftAtMs }: BrokerInstance): Buffer {
+  const fenced = state === 'fenced' || undefined;
+  return Buffer.from(JSON.stringify({ node, lostAt: lostAtMs, fenced, slot, willsLeftAt: willsLeftAtMs }));
 }
 
 /** Errors: TypeError and SyntaxError. @internal */
@@ -210,5 +213,6 @@ export function decodeInstance(epoch: number, bytes: Buffer): BrokerInstance {
     lostAtMs: fields['lostAt'] === undefined ? undefined : wholeNumber(fields['lostAt'], 'lostAt'),
     state: fields['fenced'] === true ? 'fenced' : 'running',
     ...(fields['slot'] !== undefined && { slot: wholeNumber(fields['slot'], 'slot') }),
+    ...(fields['willsLeftAt'] !== undefined && { willsLeftAtMs: wholeNumber(fields['willsLeftAt'], 'willsLeftAt') }),
   };
 }

@@ -270,6 +270,15 @@ export class BrokerMembership {
     void this.#write().catch(() => {}); // retried at the next renewal
   }
 
+  /** Stores `willsLeftAtMs` of this instance, before leave(). If that fails, the wills are adopted as after a crash. */
+  reportLeftWills(willsLeftAtMs: number): void {
+    const own = this.#instances.get(this.epoch);
+    if (own === undefined || this.#isClosed) return;
+    const { signal } = this.#leaving;
+    const value = encodeInstance({ ...own, willsLeftAtMs });
+    this.#writes.run(() => this.#fenced.put(BROKER_KEYS.epochs + this.epoch, value, { signal })).catch(() => {});
+  }
+
   /** Deletes the epoch key of a stopped broker whose state is no longer needed. */
   async forget(epoch: number): Promise<void> {
     assert(epoch !== this.epoch, 'a running instance must not be forgotten');
@@ -398,13 +407,14 @@ export class BrokerMembership {
       meta.get(keys.life),
     ]);
     if (instance === undefined) return; // a peer has completed the eviction
-    const { state, lostAtMs } = decodeInstance(epoch, instance.value); // a peer may have raised the fence
+    const { state, lostAtMs, willsLeftAtMs } = decodeInstance(epoch, instance.value); // a peer may have raised the fence
     if (state === 'fenced') return;
     const stands = listed && decodeBroker(node, listed.value)?.epoch === epoch;
     if (stands && !brokersToEvict(this.all).some((one) => one.epoch === epoch)) return; // it just joined
     const hasRestarted = Number(fence?.value.toString() ?? 0) > epoch;
     const mayServeOn = !hasRestarted && !this.all.some((one) => isRefused(one, { epoch }));
-    const known = { node, epoch, slot, lostAtMs: lostAtMs ?? clock.wallTime() + (mayServeOn ? SERVE_GRACE_MS : 0) };
+    const servesUntilMs = clock.wallTime() + (mayServeOn ? SERVE_GRACE_MS : 0);
+    const known = { node, epoch, slot, willsLeftAtMs, lostAtMs: lostAtMs ?? servesUntilMs };
     const { succeeded } = await this.#fenced.transact({
       when: [unchanged(keys.listed, listed), unchanged(next.key, fence), unchanged(keys.life, instance)],
       then: [

@@ -470,6 +470,10 @@ export class ClusterFacade {
     this.#joined.reportStreams(report);
   }
 
+  reportLeftWills(leftAtMs: number): void {
+    this.#joined.reportLeftWills(leftAtMs);
+  }
+
   setClientAdmission(state: 'serving' | 'drained'): void {
     this.#joined.setClientAdmission(state);
   }

@@ -61,6 +61,7 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
     forget: done,
     leave: done,
     reportStreams: nothing,
+    reportLeftWills: nothing,
     get leaseValidUntil() {
       return { nowMs: leaseExpiresAtMs(), wallMs: leaseExpiresAtWallMs() };
     },

@@ -120,6 +120,12 @@ interface SessionLifecycleDeps extends SessionExpiryDeps {
 /** The peer's response: `taken` if it owns the session. `unsent` and `fenced` mean that nothing could be sent. */
 export type TransferOutcome = HandoverOutcome | { readonly is: 'unsent' | 'fenced' };
 
+/** The wall times from which the will of an adopted session may have been due. See StoppedBrokerState. */
+interface AdoptionTimes {
+  readonly adoptionBeganMs?: number;
+  readonly willsLeftAtMs?: number | undefined;
+}
+
 /** What a failed CONNECT must restore. */
 interface Rollback {
   readonly from: SessionPhase;
@@ -480,9 +486,14 @@ export class SessionLifecycle {
    * Claims a received session of a broker that stopped at `lostAtMs`. `onClaimed` is called once the record names this
    * broker. Errors: SESSION_FENCED, MetaError. The caller must then release the session.
    */
-  async adopt(session: Session, lostAtMs: number, onClaimed: () => void, adoptionBeganMs = lostAtMs): Promise<void> {
+  async adopt(
+    session: Session,
+    lostAtMs: number,
+    onClaimed: () => void,
+    { adoptionBeganMs = lostAtMs, willsLeftAtMs = Number.POSITIVE_INFINITY }: AdoptionTimes = {},
+  ): Promise<void> {
     const { will, offlineSinceMs = lostAtMs } = session;
-    this.#wills.onAdopted(session, offlineSinceMs, adoptionBeganMs);
+    this.#wills.onAdopted(session, Math.min(offlineSinceMs, willsLeftAtMs), adoptionBeganMs);
     // If there is no will, the record keeps showing the client as connected. Marking it as offline is deferred, because
     // most clients reconnect soon and then need no such write.
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;

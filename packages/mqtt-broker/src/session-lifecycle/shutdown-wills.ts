@@ -2,7 +2,7 @@
 //
 // If a peer takes over a session, it publishes the will, whether the will is still waiting here or was skipped. If time
 // runs out, the remaining wills stay in their session records. The next start or another broker publishes them, as
-// after a crash.
+// after a crash. It is told since when they have been due, so that they replace no newer retained message.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -25,6 +25,8 @@ export class ShutdownWills {
   readonly #logger: Logger;
   /** Bounded by the number of connections. Undefined unless wills are being collected. */
   #waiting: ((turn: WillTurn) => Promise<unknown>)[] | undefined;
+  /** The wall time of collect(). */
+  #collectedAtMs = 0;
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -34,6 +36,7 @@ export class ShutdownWills {
   /** From now until publish(), defer() queues the wills. */
   collect(): void {
     this.#waiting = [];
+    this.#collectedAtMs = Math.floor(this.#clock.wallTime());
   }
 
   /**
@@ -46,8 +49,11 @@ export class ShutdownWills {
     return new Promise((resolve, reject) => waiting.push((turn) => detach(turn).then(resolve, reject)));
   }
 
-  /** Resolves when every detach has started. `untilMs` is on the monotonic clock. */
-  async publish(untilMs: number): Promise<void> {
+  /**
+   * Resolves when every detach has started. `untilMs` is on the monotonic clock. If wills are left, `onLeft` gets the
+   * wall time since which they have been due.
+   */
+  async publish(untilMs: number, onLeft: (dueMs: number) => void): Promise<void> {
     const clock = this.#clock;
     const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
@@ -68,6 +74,7 @@ export class ShutdownWills {
       { published: started, left: waiting.length - started },
       'the shutdown has no time for all wills: the next start or another node publishes the rest. To publish them all now, raise shutdown.deadline',
     );
+    onLeft(this.#collectedAtMs);
     await forEachTimeSliced(clock, waiting.slice(started), (detach) => void detach('left'));
     // Wait for the last batch to finish. Otherwise the next start would publish it again, after so many skipped wills
     // that it could not recognize the duplicates.

@@ -441,9 +441,10 @@ export class OrphanSessionAdoption {
     const adoptionBeganMs = clock.wallTime();
     const held = await this.#ownedBy(epoch);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
-    const lostAtMs = cluster.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
+    const stopped = cluster.ended.find((instance) => instance.epoch === epoch);
     const orphaned = {
-      lostAtMs,
+      lostAtMs: stopped?.lostAtMs,
+      willsLeftAtMs: stopped?.willsLeftAtMs,
       adoptionBeganMs,
       recovered: new Map(),
       lowWatermark: [],

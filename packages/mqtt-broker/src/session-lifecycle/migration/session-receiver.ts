@@ -53,6 +53,8 @@ export interface SessionReceiverDeps {
 /** The session state that a stopped broker left, apart from the session records. */
 export interface StoppedBrokerState {
   readonly lostAtMs: number | undefined;
+  /** See BrokerInstance. */
+  readonly willsLeftAtMs?: number | undefined;
   /** The wall time at which this broker began to read the state. */
   readonly adoptionBeganMs: number;
   readonly recovered: ReadonlyMap<string, RecoveredSession>;
@@ -138,7 +140,7 @@ export class SessionReceiver {
 
   async #adopt(
     stored: StoredSession,
-    { lostAtMs, adoptionBeganMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
+    { lostAtMs, willsLeftAtMs, adoptionBeganMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
     places?: readonly number[],
   ): Promise<Session | undefined> {
     const { lifecycle, cursors, replays, lowWatermarks, writeTimeout, checkpoints } = this.#deps;
@@ -158,12 +160,10 @@ export class SessionReceiver {
       if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
       await lifecycle.unlessClosed(announced); // a broker that was evicted never learns that a peer is gone
       await this.#logState(session);
-      await lifecycle.adopt(
-        session,
-        stoppedAtMs,
-        () => this.#deps.subscriptions.reacquireExclusive(session),
+      await lifecycle.adopt(session, stoppedAtMs, () => this.#deps.subscriptions.reacquireExclusive(session), {
         adoptionBeganMs,
-      );
+        willsLeftAtMs,
+      });
     } catch (error) {
       lifecycle.release(session);
       if (isFenced(error)) return undefined;
