@@ -23,6 +23,7 @@ function setUp(logins: 'congested' | 'clear') {
     backpressure,
     timeoutMs: 100,
     yieldAfterMs: 70,
+    acceptingMsMax: 5,
     awaited: 'its TLS handshake',
   });
   const arrive = (hello?: string) => {
@@ -51,6 +52,26 @@ it('starts a handshake only after its first bytes, and leaves them in the socket
   await settle();
   expect(started).toEqual(['hello']);
   expect(clock.pendingTimers).toBe(0);
+});
+
+it('accepts a storm faster than it starts handshakes, so that it can drop the clients that have left', async () => {
+  const { arrive, started, clock } = setUp('clear');
+  const accept = async (sockets: number) => {
+    const accepted = [];
+    for (let i = 0; i < sockets; i++) {
+      accepted.push(arrive('hello'));
+      await nextTurn();
+    }
+    return accepted;
+  };
+  const [gone] = await accept(10);
+  expect(started).toEqual([]);
+  gone?.end();
+  clock.advance(5);
+  await accept(3);
+  expect(started).toHaveLength(8);
+  await settle();
+  expect(started).toHaveLength(12);
 });
 
 it('closes a silent socket at the timeout, and does not report a health check', async () => {
@@ -113,9 +134,8 @@ it('throttles accept() from when a client gives up after it has yielded, until n
   clear();
   await settle();
   await clock.advance(RECOVERY_MS - 1);
-  arrive('next');
+  arrive('served without a wait');
   await settle();
-  await clock.advance(RECOVERY_MS - 1);
   expect(listening).toEqual({ isPaused: false, backlog: THROTTLED_BACKLOG });
   await clock.advance(1);
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });

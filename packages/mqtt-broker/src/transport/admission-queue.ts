@@ -43,6 +43,11 @@ interface AdmissionQueueDeps {
   readonly awaited: string;
   /** The wait after which a socket lets newer ones go first. */
   readonly yieldAfterMs: number;
+  /**
+   * How long a batch waits while further sockets are being accepted. Node accepts one per event-loop iteration, so with
+   * a costly start in each, a storm would queue in the kernel, where no socket yields or is dropped. Default: 0.
+   */
+  readonly acceptingMsMax?: number;
   /** The credits of which each started socket spends one (limits/login-pacer.ts). Default: unlimited. */
   readonly allowance?: LoginAllowance | undefined;
   readonly backpressure?: LoginBackpressure | undefined;
@@ -66,6 +71,8 @@ export class AdmissionQueue {
   /** The oldest entry that is not known to have yielded. */
   #next: Entry | undefined;
   #isScheduled = false;
+  /** Whether a socket was added since #startAfterAccepting() last looked. */
+  #hasNewSocket = false;
 
   constructor(deps: AdmissionQueueDeps) {
     this.#deps = deps;
@@ -84,6 +91,7 @@ export class AdmissionQueue {
     const timer = clock.setTimer(timeoutMs, () => this.#close(entry, connectTimedOut(awaited)));
     const entry: Entry = { socket, timer, sinceMs: undefined, older: undefined, newer: undefined };
     this.#entries.add(entry);
+    this.#hasNewSocket = true;
     return { onBytes: () => this.#enqueue(entry), leave: () => this.#leave(entry) };
   }
 
@@ -120,9 +128,11 @@ export class AdmissionQueue {
     this.#updateThrottle();
   }
 
-  #updateThrottle(): void {
-    if (this.#next === undefined) this.#deps.throttle?.resume();
-    else this.#deps.throttle?.pause();
+  /** A socket that can start in its first batch does not count as waiting, because every TLS socket passes the queue. */
+  #updateThrottle({ isAfterBatch = false } = {}): void {
+    const { throttle, backpressure, allowance } = this.#deps;
+    if (this.#next === undefined) throttle?.resume();
+    else if (isAfterBatch || backpressure?.isOn || allowance?.isSpent) throttle?.pause();
   }
 
   #close(entry: Entry, why?: string): void {
@@ -156,7 +166,18 @@ export class AdmissionQueue {
       const timer = clock.setTimer(BACKPRESSURE_INTERVAL_MS, resume);
       const unwatch = backpressure.watch(resume);
     } else if (allowance?.isSpent) allowance.onceGranted(this.#startBatch);
-    else clock.setImmediate(this.#startBatch);
+    else this.#startAfterAccepting(clock.now() + (this.#deps.acceptingMsMax ?? 0));
+  }
+
+  /** Starts a batch after an event-loop iteration without a new socket, or else at `untilMs`. */
+  #startAfterAccepting(untilMs: number): void {
+    const { clock } = this.#deps;
+    clock.setImmediate(() => {
+      const isAccepting = this.#hasNewSocket && clock.now() < untilMs;
+      this.#hasNewSocket = false;
+      if (isAccepting) this.#startAfterAccepting(untilMs);
+      else this.#startBatch();
+    });
   }
 
   readonly #startBatch = (): void => {
@@ -171,6 +192,6 @@ export class AdmissionQueue {
     }
     this.#isScheduled = false;
     this.#schedule();
-    this.#updateThrottle();
+    this.#updateThrottle({ isAfterBatch: true });
   };
 }

@@ -36,6 +36,8 @@ type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
 const TLS_YIELD_AFTER = 0.7;
 /** The same without TLS: a second by default, which leaves even an impatient client time for its login. */
 const PLAIN_YIELD_AFTER = 0.1;
+/** Enough to accept several batches of sockets, and less than one batch of handshakes takes. */
+const TLS_ACCEPTING_MS_MAX = 5;
 
 export interface SocketAcceptorOptions {
   readonly sockets: OpenSocketLimiter;
@@ -190,7 +192,13 @@ function admissionQueueFor(inner: Server, options: SocketAcceptorOptions, thrott
   const common = { clock, timeoutMs, allowance, throttle };
   if (inner instanceof TlsServer) {
     const yieldAfterMs = timeoutMs * TLS_YIELD_AFTER;
-    return new AdmissionQueue({ ...common, backpressure, yieldAfterMs, awaited: 'its TLS handshake' });
+    return new AdmissionQueue({
+      ...common,
+      backpressure,
+      yieldAfterMs,
+      acceptingMsMax: TLS_ACCEPTING_MS_MAX,
+      awaited: 'its TLS handshake',
+    });
   }
   const awaited = inner instanceof HttpServer ? 'its WebSocket request' : 'its CONNECT';
   return new AdmissionQueue({ ...common, yieldAfterMs: timeoutMs * PLAIN_YIELD_AFTER, awaited });
