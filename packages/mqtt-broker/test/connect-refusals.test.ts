@@ -8,6 +8,7 @@ import { connectAsync } from 'mqtt';
 import { encodeConnect } from '../src/client/index.js';
 import { type Authenticator, type BrokerHooks, createBroker } from '../src/index.js';
 import { MqttError } from '../src/protocol/errors.js';
+import { memoryLink } from '../src/testing/memory-transport.js';
 import { TestBroker } from '../src/testing/test-broker.js';
 import { Cluster } from './cluster-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
@@ -86,6 +87,24 @@ describe('A CONNECT whose socket has closed leaves an open connection alone', ()
     expect(abandoned.bytesRead).toBe(0);
     await open.publishAsync('still/here', '1', { qos: 1 });
     await open.endAsync();
+  });
+
+  it('if its listener process relays the end much later than the CONNECT', async () => {
+    await using test = await TestBroker.start();
+    await test.open({ version: 4 }).connect({ clientId: 'pump' });
+    const abandoned = memoryLink({ later: queueMicrotask });
+    let onRead = () => {};
+    abandoned.transport.onceRead = (done) => {
+      onRead = done;
+    };
+    test.broker.accept(abandoned.transport);
+    abandoned.send(CONNECT);
+    await test.idle();
+    abandoned.end();
+    await test.idle();
+    onRead();
+    await test.idle();
+    expect(test.broker.connectionCount).toBe(1);
   });
 
   it('on another node', async () => {

@@ -5,7 +5,6 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nextTurn } from '@robustmq/stdx/pause';
 import { type Authentication, credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause, reasonOfBan } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
@@ -52,6 +51,8 @@ export interface ConnectingOwner extends ExtendedConnection {
   readonly authProperties: Properties;
   /** Returns whether the connection is still waiting for these steps to finish. */
   isAt(steps: ConnectSteps): boolean;
+  /** See AttachRequest. */
+  pollSocket(): Promise<void>;
   banFor(username: string | undefined): Ban | undefined;
   /** The reason, if the client's credentials were revoked after CONNECT arrived. */
   readonly revocation: string | undefined;
@@ -319,8 +320,7 @@ export class ConnectSteps {
     const connect = will === undefined ? this.#connect : { ...this.#connect, will };
     const { sessionExpirySeconds } = this.#negotiated;
     const isWaiting = () => this.#owner.isAt(this);
-    const { clock } = this.#deps;
-    const pollSocket = () => nextTurn(clock).then(() => nextTurn(clock)); // the first turn ends before the next poll
+    const pollSocket = () => this.#owner.pollSocket();
     const request = { port: this.#owner, connect, sessionExpirySeconds, ticket: this.#ticket, isWaiting, pollSocket };
     const claimed = await this.#deps.engine.attach(request).finally(this.#deps.loginPacer.beginClaim());
     if (this.#owner.isAt(this)) this.link = claimed.link;

@@ -11,6 +11,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nextTurn } from '@robustmq/stdx/pause';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
 import type { WriteBufferOwner } from '../delivery/connection-write-buffer.js';
@@ -546,6 +547,13 @@ export class Connection
 
   isAt(steps: ConnectSteps): boolean {
     return this.#state === steps;
+  }
+
+  pollSocket(): Promise<void> {
+    const transport = this.#transport;
+    if (transport.onceRead !== undefined) return new Promise((resolve) => transport.onceRead?.(resolve));
+    const { clock } = this.#deps;
+    return nextTurn(clock).then(() => nextTurn(clock)); // the first turn ends before the next poll
   }
 
   awaitConnack(granted: NegotiatedConnack): void {

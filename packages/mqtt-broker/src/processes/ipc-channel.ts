@@ -62,6 +62,7 @@ export class IpcChannel {
     this.#later = later;
     const parser = new FrameParser(receiver);
     stream.on('data', (chunk: Buffer) => parser.push(chunk));
+    stream.setMaxListeners(0); // each pending `read` command may wait for `drain`
     stream.on('error', () => {}); // `close` follows
     stream.on('close', onClose);
     stream.on('end', () => stream.destroy());
