@@ -13,6 +13,8 @@ export const BACKLOG = 4096;
 export const THROTTLED_BACKLOG = 32;
 /** The overload has ended when no new socket has had to wait for this long. */
 export const RECOVERY_MS = 1000;
+/** This many clients that give up within RECOVERY_MS show an overload. They may have waited in the kernel's queue. */
+export const ABANDONED_MAX = 32;
 
 /** `off`: not throttled. In the other two states the backlog is short, and `recovery` ends the throttling. */
 type State =
@@ -24,15 +26,29 @@ export class AcceptThrottle {
   readonly #clock: Clock;
   readonly #listeningSocket: () => ListeningSocket | undefined;
   #state: State = { name: 'off' };
+  /** The clients that have given up since the start of the current period. */
+  #abandoned = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
 
   constructor(clock: Clock, listeningSocket: () => ListeningSocket | undefined) {
     this.#clock = clock;
     this.#listeningSocket = listeningSocket;
   }
 
-  /** Starts throttling, where that is supported. */
+  /** Counts a client that has sent bytes, and has then given up before its admission. */
+  onAbandoned(): void {
+    const nowMs = this.#clock.now();
+    if (nowMs - this.#abandoned.sinceMs >= RECOVERY_MS) this.#abandoned = { sinceMs: nowMs, count: 0 };
+    if (++this.#abandoned.count >= ABANDONED_MAX) this.onOverload();
+  }
+
+  /** Starts or prolongs the throttling, where that is supported. */
   onOverload(): void {
-    if (this.#state.name !== 'off') return;
+    if (this.#state.name === 'accepting') {
+      this.#state.recovery.cancel();
+      this.#accept(this.#state.socket);
+      return;
+    }
+    if (this.#state.name === 'paused') return;
     const socket = this.#listeningSocket();
     if (socket === undefined) return;
     socket.setBacklog(THROTTLED_BACKLOG);

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { LoginBackpressure } from '../limits/login-backpressure.js';
-import { AcceptThrottle, BACKLOG, RECOVERY_MS, THROTTLED_BACKLOG } from './accept-throttle.js';
+import { ABANDONED_MAX, AcceptThrottle, BACKLOG, RECOVERY_MS, THROTTLED_BACKLOG } from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
 import { holdSocket } from './hold-socket.js';
 
@@ -140,4 +140,21 @@ it('throttles accept() from when a client gives up after it has yielded, until n
   await clock.advance(1);
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
   expect(clock.pendingTimers).toBe(0);
+});
+
+it('throttles accept() while many clients have given up in the kernel, but not for health checks', async () => {
+  const { arrive, listening, clock } = setUp('congested');
+  const abandon = async (sockets: number, hello?: string) => {
+    for (let i = 0; i < sockets; i++) arrive(hello).end();
+    await settle();
+  };
+  await abandon(ABANDONED_MAX - 1, 'hello');
+  await clock.advance(RECOVERY_MS);
+  await abandon(ABANDONED_MAX - 1, 'hello');
+  await abandon(ABANDONED_MAX);
+  expect(listening.backlog).toBe(BACKLOG);
+  await abandon(1, 'hello');
+  expect(listening.backlog).toBe(THROTTLED_BACKLOG);
+  await clock.advance(RECOVERY_MS);
+  expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
 });

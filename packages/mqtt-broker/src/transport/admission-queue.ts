@@ -5,8 +5,8 @@
 //   - Sockets start in order of arrival. One that has waited for `yieldAfterMs` yields to all newer ones, because in
 //     strict order a long storm would serve only clients that are about to give up.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
-//   - A client that gives up after it has yielded shows a lasting overload. The listener then accepts further sockets
-//     only while none waits that has not yielded (accept-throttle.ts).
+//   - A client that gives up after it has yielded shows a lasting overload, and so do many that give up earlier. The
+//     listener then accepts further sockets only while none waits that has not yielded (accept-throttle.ts).
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
@@ -124,6 +124,7 @@ export class AdmissionQueue {
     if (!this.#entries.has(entry)) return;
     const { clock, yieldAfterMs, throttle } = this.#deps;
     if (entry.sinceMs !== undefined && clock.now() - entry.sinceMs >= yieldAfterMs) throttle?.onOverload();
+    else if (entry.sinceMs !== undefined) throttle?.onAbandoned();
     this.#remove(entry);
     this.#updateThrottle();
   }
