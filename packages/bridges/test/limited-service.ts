@@ -15,6 +15,9 @@ export class LimitedService {
   /** With MQTT 5, the service has neither QoS 1 nor retained messages, and says so in CONNACK. */
   version: 4 | 5 = 4;
   refuses: (request: Request) => boolean;
+  /** Whether packets are lost, like those that a slow link has not carried when the bridge closes the connection. */
+  isStalled = false;
+  pings = 0;
 
   constructor(refuses: LimitedService['refuses']) {
     this.refuses = refuses;
@@ -37,6 +40,8 @@ export class LimitedService {
   #read(stream: Duplex, packet: Buffer): void {
     const first = packet.readUInt8(0);
     const type = first >> 4;
+    if (this.isStalled) return;
+    if (type === PacketType.pingreq) this.pings++;
     if (type === PacketType.connect) this.#connect(stream, packet);
     else if (type === PacketType.pingreq) stream.write(Buffer.from([0xd0, 0]));
     else if (type === PacketType.publish) {

@@ -27,6 +27,11 @@ async function startWithBacklog(
   two.isLineUp = true;
 }
 
+async function publishAll(two: TwoBrokers, topics: readonly string[]) {
+  await Promise.all(topics.map((topicName) => two.edge.broker.publish({ topicName, payload: '1', qos: 1 })));
+  await two.idle();
+}
+
 const whyOf = ({ bridge }: TwoBrokers) => (bridge.state as { why?: string }).why ?? '';
 
 async function likelyCause(two: TwoBrokers) {
@@ -60,6 +65,44 @@ describe('a service that supports only part of MQTT', () => {
     await two.startBridge({ out: ['a/#'], max_qos: 0 }, { dial: service.dial });
     await two.advance(3000);
     expect(service.published).toEqual(['a/1']);
+  });
+
+  it.each([4, 5] as const)('gets at QoS 0 what it had not read when the bridge stopped (level %i)', async (version) => {
+    await using two = await TwoBrokers.start();
+    const service = Object.assign(new LimitedService(qos1), { version });
+    const settings = { out: ['a/#'], ...(version === 4 && { max_qos: 0 }) };
+    await two.startBridge(settings, { dial: service.dial });
+    await publishAll(two, ['a/1']);
+    service.isStalled = true;
+    await publishAll(two, ['a/2', 'a/3']);
+    await two.bridge.close();
+    service.isStalled = false;
+    await two.startBridge(settings, { dial: service.dial });
+    await two.advance(3000);
+    expect(service.published).toEqual(['a/1', 'a/2', 'a/3']);
+  });
+
+  it('gets several windows at QoS 0 with few pings, and none again after a change of the bridge', async () => {
+    await using two = await TwoBrokers.start();
+    const service = new LimitedService(qos1);
+    const topics = Array.from({ length: 2100 }, (_, index) => `a/${index}`);
+    await two.startBridge({ out: ['a/#'], max_qos: 0 }, { dial: service.dial });
+    await publishAll(two, topics);
+    await until(() => service.published.length === topics.length, { step: () => two.idle() });
+    await Promise.all([two.bridge.finish(), two.advance(1500)]);
+    await two.startBridge({ out: ['a/#'], max_qos: 0 }, { dial: service.dial });
+    await two.advance(3000);
+    expect(service.published).toEqual(topics);
+    expect(service.pings).toBeLessThan(20);
+  });
+
+  it('is not sent a message again that it has rejected at QoS 0', async () => {
+    await using two = await TwoBrokers.start();
+    const service = new LimitedService(({ topic }) => topic === 'a/1');
+    await startWithBacklog(two, service, { max_qos: 0 });
+    await two.advance(30_000);
+    await publishAll(two, ['a/2']);
+    expect([service.published, two.bridge.stats.repeated]).toEqual([['a/2'], 0]);
   });
 
   it('gets QoS 1 and the retain flag by default', async () => {

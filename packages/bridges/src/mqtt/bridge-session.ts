@@ -82,7 +82,7 @@ export class MqttSession {
   }
 
   get hasPending(): boolean {
-    return this.#relay?.oldest !== undefined;
+    return this.#relay?.hasPending === true;
   }
 
   get stalled(): MessageRelay['held'] | MessageRelay['skipped'] {
@@ -119,7 +119,9 @@ export class MqttSession {
       remote.connection.assertOpen();
     }
     const { properties: { receiveMaximum = preset.window } = {} } = remote.connack;
-    const remoteWindow = Math.min(receiveMaximum, preset.window);
+    // Receive Maximum does not limit messages at QoS 0.
+    const remoteWindow =
+      this.#maximumQoS(remote.connack) === 0 ? preset.window : Math.min(receiveMaximum, preset.window);
     const window = Math.max(remoteWindow, minimumWindow(this.#deps.history, this.#deps.clock));
     const local = await connectLocal(
       { name: queue.name, window, publishedAt: needsPublishedAt(this.#options) },
@@ -243,6 +245,10 @@ export class MqttSession {
     throw this.#closedBecause;
   }
 
+  #maximumQoS({ properties }: ConnackPacket): 0 | 1 {
+    return properties?.maximumQoS === 0 ? 0 : this.#options.maximumQoS;
+  }
+
   #mayRetain({ properties }: ConnackPacket): boolean {
     return this.#options.sendsRetained && properties?.retainAvailable !== 0;
   }
@@ -255,7 +261,7 @@ export class MqttSession {
         properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
         this.#options.preset.messageBytesMax,
       ),
-      maximumQoS: properties.maximumQoS === 0 ? 0 : this.#options.maximumQoS,
+      maximumQoS: this.#maximumQoS(connack),
       acceptsRetained: this.#mayRetain(connack),
       clusterId: clusterNamedIn(properties),
     } as const;

@@ -2,6 +2,7 @@
 //
 //   - A message is acknowledged to its source after the destination has acknowledged it. If the destination rejects it,
 //     it is acknowledged after the local broker has stored it as a dead letter.
+//   - A message that is lowered to QoS 0 is acknowledged after the destination has read it; see unconfirmed-messages.ts.
 //   - An outbound message keeps the packet id that the local broker assigned, so acknowledgements cannot be confused.
 //     After a reconnect, the local session redelivers in-flight messages with the same ids, before any new message.
 //   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts.
@@ -28,6 +29,7 @@ import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/re
 import type { WasRouted } from '../queue/replaced-routes.js';
 import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
 import type { PoisonDetector } from './poison-messages.js';
+import { UnconfirmedMessages } from './unconfirmed-messages.js';
 import {
   hasPassed,
   propertyCountOf,
@@ -138,6 +140,7 @@ export class MessageRelay {
   readonly #limits: RemoteLimits;
   /** Messages that the remote broker has not acknowledged, by packet id. */
   readonly #inFlight = new ChurnMap<number, Outbound>();
+  readonly #unconfirmed: UnconfirmedMessages;
   readonly #hold: RejectionHold<Outbound>;
   #heldSinceMs = 0;
   #holdTimer: Timer | undefined;
@@ -175,6 +178,14 @@ export class MessageRelay {
     this.#pathOnly = pathId === undefined ? undefined : { userProperties: [[BRIDGE_PATH, pathId]] };
     sides.local.onDrain = () => sides.remote.resume();
     sides.remote.onDrain = () => sides.local.resume();
+    this.#unconfirmed = new UnconfirmedMessages(sides.limits.window, {
+      remote: sides.remote,
+      clock: deps.clock,
+      acknowledge: (packetId) => this.#acks.add(packetId),
+      onConfirmed: () => {
+        deps.stats.acknowledgedAtMs = deps.clock.now();
+      },
+    });
     this.#hold = new RejectionHold(sides.limits.window, deps.history, deps.clock);
     if (deps.history.poison.suspectTopics.size > 0) this.#sendSuspectsLast();
   }
@@ -209,6 +220,11 @@ export class MessageRelay {
   get oldest(): PublishPacket | undefined {
     const [first] = this.#inFlight.values();
     return first?.packet;
+  }
+
+  /** Whether a message was sent that the next session would send again. */
+  get hasPending(): boolean {
+    return this.#inFlight.size > 0 || !this.#unconfirmed.isEmpty;
   }
 
   /** Handles a message from the local broker. */
@@ -353,7 +369,7 @@ export class MessageRelay {
     if (packet.dup) this.#deps.stats.repeated++;
     if (qos === 0) {
       this.#deps.stats.sent++;
-      this.#done(packet);
+      if (packet.qos > 0) this.#unconfirmed.add(packet.packetId);
       // A remote broker that supports only QoS 0 never acknowledges.
       if (maximumQoS === 0 && this.#onAccepted(item) > 0) this.#sendBlocked();
     } else this.#inFlight.set(packet.packetId, item);
@@ -455,6 +471,7 @@ export class MessageRelay {
   /** Flushes pending acknowledgements. Called before the local connection closes. */
   finish(): void {
     this.#holdTimer?.cancel();
+    this.#unconfirmed.close();
     this.#acks.finish();
   }
 
@@ -462,6 +479,7 @@ export class MessageRelay {
   onRemoteClosed(): void {
     const { oldest } = this;
     if (oldest !== undefined && !this.#hasClosed) this.#deps.history.poison.onDisconnect(oldest);
+    this.#unconfirmed.abandon();
   }
 
   #close(why: string): void {
