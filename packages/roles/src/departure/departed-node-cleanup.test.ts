@@ -67,6 +67,20 @@ it('keeps the record of a decommissioned broker until forget_after', async () =>
   expect(await keys()).toEqual(['join/next-id']);
 });
 
+it('deletes the settings of a decommissioned broker at once, and those of a stopped one after forget_after', async () => {
+  const { meta, join, keys, waitAndCleanUp } = cluster();
+  const { prefix } = NODE_KEYS.settings;
+  const record = { source: 'own', hasFile: true, supplies: [], digests: {}, retention: {}, restartRequired: [] };
+  for (const name of ['removed', 'stopped'])
+    await meta.put(prefix + (await join(name)), JSON.stringify({ ...record, storesData: false }));
+  const recorded = async () => (await keys()).filter((key) => key.startsWith(prefix));
+  await recordDecommission(meta, 1001, 'removed');
+  await waitAndCleanUp(0);
+  expect(await recorded()).toEqual([`${prefix}1002`]);
+  await waitAndCleanUp();
+  expect(await recorded()).toEqual([]);
+});
+
 it('deletes every key of a removed node with a configured id, except the one that keeps it out', async () => {
   const { meta, keys, waitAndCleanUp } = cluster();
   for (const { prefix, deletedBy } of Object.values(NODE_KEYS))

@@ -46,7 +46,8 @@ export class DepartedNodeCleanup {
       const sinceMs = this.#offlineSinceMs.get(row.id);
       if (typeof sinceMs !== 'number') continue;
       const isLongOffline = clock.now() - sinceMs >= forgetAfterMs;
-      if (isLongOffline && row.settings?.storesData === false) await this.#deleteSettings(row);
+      const hasLeft = isLongOffline || row.decommission === 'removed';
+      if (hasLeft && row.settings?.storesData === false) await this.#deleteSettings(row);
       if (await this.#isGone(row, isLongOffline)) await this.#deleteKeys(row);
     }
     if (this.#mayHaveLostNodes) await this.#finishRecovery(rows);
@@ -79,7 +80,7 @@ export class DepartedNodeCleanup {
 
   /**
    * Deletes the settings record of an offline broker that stores nothing, whether or not it was started with `join`.
-   * The other brokers then stop keeping messages that only its settings would retain.
+   * The other brokers then apply their own routes and consumers, and stop keeping messages that only it would retain.
    */
   async #deleteSettings({ id, entries }: NodeRow): Promise<void> {
     const key = keyOf('settings', id);
