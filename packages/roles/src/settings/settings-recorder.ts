@@ -2,7 +2,13 @@
 // settings of its file, which brokers without a file inherit.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { type LoadedConfig, limitedSignal, printClusterSettings, recordedSettings } from '@robustmq/node-runtime';
+import {
+  isAmong,
+  type LoadedConfig,
+  limitedSignal,
+  printClusterSettings,
+  recordedSettings,
+} from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -72,7 +78,9 @@ export class SettingsRecorder {
     const { node_id: nodeId } = own.config;
     if (this.#inheritable?.own !== own) {
       const supplies = suppliedBy([...recordedSettings(own.config).keys()]);
-      const value = { nodeId, supplies, text: printClusterSettings(own, NOT_INHERITED) };
+      const all = Object.entries(describeSettings(own.config).digests);
+      const digests = Object.fromEntries(all.filter(([key]) => isAmong(key, NOT_INHERITED)));
+      const value = { nodeId, supplies, digests, text: printClusterSettings(own, NOT_INHERITED) };
       this.#inheritable = { own, value, isWritten: false };
     }
     const supplied = this.#inheritable;

@@ -12,10 +12,12 @@ interface Case extends Partial<Pick<SourceInputs, 'hasJoined' | 'record'>> {
   readonly keys?: string[];
   /** The same, with their values. */
   readonly other?: readonly string[];
+  /** Whether the cluster has forgotten node 1, and knows only its file. */
+  readonly isForgotten?: boolean;
   readonly isStored?: boolean;
 }
 
-function inputsOf({ set, supplies, keys, other, isStored, hasJoined = true, record }: Case): SourceInputs {
+function inputsOf({ set, supplies, keys, other, isForgotten, isStored, hasJoined = true, record }: Case): SourceInputs {
   const own = loadConfig({ set });
   const current = { revision: 7, createdAtMs: 0, user: '', text: '', secrets: [], changed: [] };
   const active = { current: isStored ? current : undefined, supplied: supplies && { nodeId: 1, supplies, text: '' } };
@@ -23,7 +25,9 @@ function inputsOf({ set, supplies, keys, other, isStored, hasJoined = true, reco
   const digests = other
     ? describeSettings(loadConfig({ set: other }).config).digests
     : keys && Object.fromEntries(keys.map((key) => [key, '']));
-  if (digests) {
+  if (digests && isForgotten)
+    Object.assign(active, { supplied: { nodeId: 1, supplies: suppliedBy(Object.keys(digests)), text: '', digests } });
+  else if (digests) {
     const recorded = [{ id: 1, settings: { source: 'own', hasFile: true, digests } }];
     Object.assign(others, { recorded, currentSupplies: new Map([[1, suppliedBy(Object.keys(digests))]]) });
   }
@@ -63,6 +67,8 @@ it.each<[Case, RegExp]>([
   [{ keys: ['mqtt.auth.anonymous'], set: [ANONYMOUS] }, /^own$/],
   [{ other: [ANONYMOUS, 'mqtt.acl.default=allow'], set: ['journal.retention=1d'] }, /^own$/],
   [{ other: [ANONYMOUS, 'mqtt.auth.password_file=a'], set: ['journal.retention=1d'] }, /accepts no clients/],
+  [{ other: [ANONYMOUS], isForgotten: true, set: ['journal.retention=1d'] }, /^own$/],
+  [{ other: [ANONYMOUS, 'mqtt.auth.password_file=a'], isForgotten: true, set: [ANONYMOUS] }, /accepts no clients/],
   [{ other: ['mqtt.auth.anonymous=nowhere'], set: ['journal.retention=1d'] }, /accepts no clients/],
   [{ keys: ['mqtt.auth.http.url', 'mqtt.auth.http.timeout'], set: ['mqtt.auth.password_file=a'] }, /^own$/],
   [{ keys: ['mqtt.acl.default'], set: ['mqtt.acl.subscriptions=whole'] }, /accepts no clients/],

@@ -131,11 +131,13 @@ const lackedPlugins = (loaded: LoadedConfig, inputs: SourceInputs): Lack | undef
 /** The files of former and forgotten brokers count only until a current one has a file, because they never change. */
 function lackedByFile(loaded: LoadedConfig, inputs: SourceInputs): Lack | undefined {
   const { recorded, supplies, currentSupplies } = inputs.others;
+  const { supplied } = inputs.active;
   if (inputs.own.hasEmptyFile) return undefined;
   const files = recorded.some(({ settings }) => settings.hasFile) ? currentSupplies : withLastFile(supplies, inputs);
   return lackAmong(files, (names, node) => {
     const record = recorded.find(({ id }) => id === node)?.settings;
-    return lackedBy(loaded, names, record?.source === 'own' ? record.digests : undefined);
+    const ofLastFile = supplied?.nodeId === node ? supplied.digests : undefined;
+    return lackedBy(loaded, names, record?.source === 'own' ? record.digests : ofLastFile);
   });
 }
 
