@@ -4,7 +4,9 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, type ReadOptions, type ShardId, StorageError } from '@robustmq/storage-adapter';
+import { freesSpace } from '@robustmq/storage-adapter/internal';
 import { AccessStore } from '../src/index.js';
+import { findEarlierAttempt } from '../src/log/find-earlier-attempt.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 import { TroubledStorage } from './troubled-storage.js';
@@ -24,6 +26,14 @@ class PagedStorage extends MemoryShardStorage {
 const topicsOf = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? `${packet.topicName} ${packet.payload}` : packet.type));
 
+function fillDisk({ storage }: TestBroker) {
+  const append = storage.append.bind(storage);
+  return jest.spyOn(storage, 'append').mockImplementation(async (shard, records, options) => {
+    if (!freesSpace({ ...options, records })) throw new StorageError('DISK_FULL', 'the disk is full');
+    return await append(shard, records, options);
+  });
+}
+
 describe('A delayed PUBLISH', () => {
   it('uses the disk reserve when it is due, because nothing else frees its space', async () => {
     await using broker = await start();
@@ -34,14 +44,43 @@ describe('A delayed PUBLISH', () => {
     });
     await reader.subscribe('a', { qos: 1 });
     await broker.broker.publish({ topicName: '$delayed/5/a', payload: 'due', qos: 1 });
-    const append = broker.storage.append.bind(broker.storage);
-    jest.spyOn(broker.storage, 'append').mockImplementation(async (shard, records, options) => {
-      if (options?.priority !== 'reclaim') throw new StorageError('DISK_FULL', 'the disk is full');
-      return await append(shard, records, options);
-    });
+    fillDisk(broker);
     await expect(broker.broker.publish({ topicName: 'a', payload: 'new', qos: 1 })).rejects.toThrow('full');
     await broker.advance('6s');
     expect(topicsOf(reader)).toEqual(['a due']);
+  });
+
+  it('waits for space at QoS 0 if it is to be retained, and blocks only its topic', async () => {
+    await using broker = await start();
+    const watcher = await broker.connect();
+    await watcher.subscribe('#');
+    await broker.broker.publish({ topicName: '$delayed/5/a', payload: 'on', retain: true });
+    for (const topic of ['a', 'b']) await broker.broker.publish({ topicName: `$delayed/5/${topic}`, payload: 'next' });
+    const full = fillDisk(broker);
+    await broker.advance('8s');
+    const whileFull = topicsOf(watcher);
+    full.mockRestore();
+    await broker.advance('2s');
+    const late = await broker.connect();
+    await late.subscribe('#');
+    await broker.advance('1s');
+    expect(topicsOf(late)).toEqual(['a on']);
+    expect(whileFull).toEqual(['b next']);
+    expect(topicsOf(watcher)).toEqual(['b next', 'a on', 'a next']);
+  });
+
+  it('is searched for on a full disk after a stream has changed', async () => {
+    await using broker = await start();
+    const { storage, clock } = broker;
+    const ids = [await storage.createShard('publishers'), await storage.createShard('stream')];
+    const producer = { id: 'delayed', epoch: 0, sequence: 0 };
+    await storage.append('stream', [{ payload: Buffer.from('due') }], { producer });
+    const streams = { former: [{ topicFilter: 'a', shard: 1 }], active: [], next: [] };
+    const routing = { changedMs: clock.wallTime() };
+    const shards = { ids, streams, routing, written: 1, trimmed: [], generationOf() {}, shardsOf() {} } as never;
+    fillDisk(broker);
+    await findEarlierAttempt({ topicName: 'a', publisherId: '' }, producer, { shards, storage, clock });
+    expect(producer).toMatchObject({ shard: 1 });
   });
 
   it('is not overtaken by a smaller one if the reserve cannot take it yet', async () => {
@@ -295,9 +334,14 @@ describe('A delayed PUBLISH', () => {
     device.publish({ topicName: '$delayed/5/a', payload: 'tried', retain: true });
     device.publish({ topicName: '$delayed/60/b', payload: 'next' });
     await broker.idle();
-    storage.trouble = 'refused';
+    const append = storage.append.bind(storage);
+    jest.spyOn(storage, 'append').mockImplementation((shard, records, options) => {
+      if (shard.endsWith('/delayed')) storage.trouble = 'refused'; // the disk fills as the message is deleted
+      return append(shard, records, options);
+    });
     await broker.advance('5s');
     await broker.advance('5s');
+    expect(storage.trouble).toBe('refused');
     expect(broker.broker.stats.delayedMessages).toBe(1);
     await broker.advance('1m');
     expect(topicsOf(watcher).at(-1)).toBe('b next');

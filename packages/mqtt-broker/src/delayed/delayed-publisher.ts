@@ -384,6 +384,7 @@ export class DelayedPublisher {
       const sharesTopic = new Set(due.map(({ topicHash }) => topicHash)).size < due.length;
       const pace = sharesTopic && (await this.#mayLackSpace(due)) ? 'serial' : 'concurrent';
       const read = await Promise.allSettled(due.map((entry) => store.read(entry)));
+      const diskFull = read.some(needsSpaceFirst) ? await this.#deps.retained.diskFullError() : undefined;
       const nowMs = clock.wallTime();
       // Clients of other brokers may have retained a message on the topic since the due time. Wait for those writes, so
       // that a late message does not overwrite them.
@@ -393,7 +394,8 @@ export class DelayedPublisher {
       for (const [i, entry] of due.entries()) {
         const ofTopic = byTopic.get(entry.topicHash) ?? [];
         byTopic.set(entry.topicHash, ofTopic);
-        ofTopic.push({ entry, read: at(read, i) });
+        const waits = diskFull !== undefined && needsSpaceFirst(at(read, i));
+        ofTopic.push({ entry, read: waits ? { status: 'rejected', reason: diskFull } : at(read, i) });
       }
       await Promise.all([...byTopic.values()].map((ofTopic) => this.#fireInOrder(ofTopic, pace)));
       await Promise.all(this.#removals.splice(0));
@@ -590,6 +592,12 @@ export class DelayedPublisher {
 
 function isQoS0({ read }: Due): boolean {
   return read.status === 'fulfilled' && typeof read.value === 'object' && read.value.qos === 0;
+}
+
+/** A QoS 0 message is deleted first and not retried. A full disk would accept that deletion, but not retain the message. */
+function needsSpaceFirst(read: PromiseSettledResult<Read>): boolean {
+  const message = retainedIn(read);
+  return message?.qos === 0 && message.payload.length > 0;
 }
 
 /** Returns the message if its RETAIN flag is set. */

@@ -1,5 +1,8 @@
-import type { AppendRecord } from '@robustmq/storage-adapter';
+import type { AppendRecord, Offset } from '@robustmq/storage-adapter';
 import { encodeStoredMessage } from './stored-message.js';
+
+/** No log ends here, so an append with this `ifEnd` succeeds only as a duplicate, and never writes. */
+export const UNREACHABLE_END = Number.MAX_SAFE_INTEGER as Offset;
 
 /**
  * The record that fences a message shard (shard-appender.ts). It is an expired QoS 0 message, so every reader skips it.

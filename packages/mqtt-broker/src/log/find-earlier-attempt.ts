@@ -3,10 +3,10 @@
 
 import { at } from '@robustmq/stdx/at';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
-import { type Offset, type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import { type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { Message } from '../protocol/message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { FENCE_RECORD } from './fence-record.js';
+import { FENCE_RECORD, UNREACHABLE_END } from './fence-record.js';
 import type { MessageShards } from './message-shards.js';
 import { topicShard } from './topic-partitioner.js';
 
@@ -16,8 +16,6 @@ export type AttemptDeps = { readonly shards: MessageShards; readonly storage: Sh
 
 /** A change waits for the failover of a crashed broker, so the retries of its messages end soon after the change. */
 const RECENT_MS = 600_000;
-/** No log ends here, so an append with this condition succeeds only as a duplicate, and never writes. */
-const ifEnd = Number.MAX_SAFE_INTEGER as Offset;
 
 /** Sets `producer.shard`. Returns false if only one shard can have the message. Errors: StorageError. */
 export async function findEarlierAttempt(
@@ -39,9 +37,11 @@ export async function findEarlierAttempt(
     ...[...shards.trimmed].filter((shard) => shards.generationOf(shard) === undefined), // the shards of storage rules
     ...[...former, ...active, ...next].flatMap((one) => (topicMatches(one.topicFilter, topicName) ? one.shard : [])),
   ]);
+  // The search writes nothing, so a full disk must not reject it.
+  const options = { producer, ifEnd: UNREACHABLE_END, priority: 'reclaim' } as const;
   const probe = async (shard: number) => {
     try {
-      await storage.append(at(shards.ids, shard), [FENCE_RECORD], { producer, ifEnd });
+      await storage.append(at(shards.ids, shard), [FENCE_RECORD], options);
       producer.shard = shard;
     } catch (error) {
       if (!(error instanceof StorageError && ['END_MOVED', 'NOT_SUPPORTED'].includes(error.code))) throw error;

@@ -22,7 +22,7 @@ import { rebased } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
-import type { ShardDescription } from '@robustmq/storage-adapter';
+import { type ShardDescription, StorageError } from '@robustmq/storage-adapter';
 import { originOf } from '../access/bridge-client-id.js';
 import { isAlarm, PRESENCE } from '../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../cluster/retained-write-barrier.js';
@@ -35,6 +35,7 @@ import {
   type KeyedAppend,
   type KeyedRecord,
 } from '../log/compacted-shard-cache.js';
+import { FENCE_RECORD, UNREACHABLE_END } from '../log/fence-record.js';
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
@@ -54,6 +55,9 @@ const LEVEL_BYTES = 64;
 
 /** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;
+
+/** Not a valid topic name. */
+const UNUSED_KEY = '#fence';
 
 interface Change {
   readonly topicName: string;
@@ -144,7 +148,7 @@ export class RetainedStore {
     const { storage, clock, logger, losses, newBacklog, onProgress } = deps;
     this.#shard = new CompactedShardCache({ storage, clock, logger, losses, newBacklog, onProgress }, place, {
       recordsAre: 'retained messages',
-      unusedKey: '#fence', // not a valid topic name
+      unusedKey: UNUSED_KEY,
       ownRecords: 'whenStored',
       mirror: {
         onRecord: (record) => this.#onRecord(record),
@@ -288,6 +292,18 @@ export class RetainedStore {
    */
   store(message: Message, onOverdue?: () => void): Promise<void> {
     return this.#change(changeOf(message), onOverdue);
+  }
+
+  /** Returns the error with which storage would reject a message now for lack of space. Writes nothing. */
+  async diskFullError(): Promise<StorageError | undefined> {
+    try {
+      await this.#deps.storage.append(this.#shard.id, [{ ...FENCE_RECORD, key: UNUSED_KEY }], {
+        ifEnd: UNREACHABLE_END,
+      });
+    } catch (error) {
+      if (error instanceof StorageError && error.code === 'DISK_FULL') return error;
+    }
+    return undefined;
   }
 
   /**
