@@ -18,6 +18,8 @@ export class LimitedService {
   /** Whether packets are lost, like those that a slow link has not carried when the bridge closes the connection. */
   isStalled = false;
   pings = 0;
+  /** If false, an MQTT 5 service also turns off the keep alive. */
+  answersPings = true;
 
   constructor(refuses: LimitedService['refuses']) {
     this.refuses = refuses;
@@ -43,7 +45,7 @@ export class LimitedService {
     if (this.isStalled) return;
     if (type === PacketType.pingreq) this.pings++;
     if (type === PacketType.connect) this.#connect(stream, packet);
-    else if (type === PacketType.pingreq) stream.write(Buffer.from([0xd0, 0]));
+    else if (type === PacketType.pingreq && this.answersPings) stream.write(Buffer.from([0xd0, 0]));
     else if (type === PacketType.publish) {
       const [topic, idAt] = stringAt(packet, 2);
       const qos = (first >> 1) & 3;
@@ -63,7 +65,9 @@ export class LimitedService {
     const connack = [0x20, 2, 0, 0];
     if (this.version === 5) {
       const code = will.qos > 0 ? ReasonCode.qosNotSupported : will.retain ? ReasonCode.retainNotSupported : 0;
-      stream.write(Buffer.from([0x20, 7, 0, code, 4, 0x24, 0, 0x25, 0]));
+      const noKeepAlive = this.answersPings ? [] : [0x13, 0, 0];
+      const properties = [0x24, 0, 0x25, 0, ...noKeepAlive];
+      stream.write(Buffer.from([0x20, 3 + properties.length, 0, code, properties.length, ...properties]));
     } else if (packet.readUInt8(8) === 5) stream.end(Buffer.from([0x20, 2, 0, 1]));
     else if ((flags & 4) === 0) stream.write(Buffer.from(connack));
     else {

@@ -96,6 +96,17 @@ describe('a service that supports only part of MQTT', () => {
     expect(service.pings).toBeLessThan(20);
   });
 
+  it('gets more than a window at QoS 0 if it answers no ping', async () => {
+    await using two = await TwoBrokers.start();
+    const service = Object.assign(new LimitedService(qos1), { version: 5, answersPings: false });
+    const topics = Array.from({ length: 2100 }, (_, index) => `a/${index}`);
+    await two.startBridge({ out: ['a/#'] }, { dial: service.dial });
+    await publishAll(two, topics);
+    await two.advance(302_000);
+    await until(() => service.published.length >= topics.length, { step: () => two.idle() });
+    expect(service.published).toEqual(topics);
+  });
+
   it('is not sent a message again that it has rejected at QoS 0', async () => {
     await using two = await TwoBrokers.start();
     const service = new LimitedService(({ topic }) => topic === 'a/1');

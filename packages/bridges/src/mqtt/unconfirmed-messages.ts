@@ -10,6 +10,11 @@ import type { ClientConnection } from '../client/client-connection.js';
 const PING_INTERVAL_MS = 1000;
 /** With several batches in the window, the bridge keeps sending while it waits for a PINGRESP. */
 const BATCHES_PER_WINDOW = 4;
+/**
+ * If a PINGRESP takes longer, the remote broker probably ignores some PINGREQs. For the rest of the connection, messages
+ * are then acknowledged when they are written. The limit is long, because a slow link also delays the response.
+ */
+const PINGRESP_MS_MAX = 300_000;
 
 interface UnconfirmedMessagesDeps {
   readonly remote: ClientConnection;
@@ -27,6 +32,9 @@ export class UnconfirmedMessages {
   #sincePing = 0;
   /** Runs for PING_INTERVAL_MS after each PINGREQ. */
   #timer: Timer | undefined;
+  /** One timeout for each PINGREQ without a response, oldest first. */
+  readonly #timeouts: Timer[] = [];
+  #hasTimedOut = false;
 
   constructor(window: number, deps: UnconfirmedMessagesDeps) {
     this.#batchSize = window / BATCHES_PER_WINDOW;
@@ -39,6 +47,10 @@ export class UnconfirmedMessages {
 
   /** Must be called after the message is written to the remote connection. */
   add(packetId: number): void {
+    if (this.#hasTimedOut) {
+      this.#deps.acknowledge(packetId);
+      return;
+    }
     this.#packetIds.push(packetId);
     this.#sincePing++;
     if (this.#timer === undefined || this.#sincePing >= this.#batchSize) this.#ping();
@@ -55,6 +67,7 @@ export class UnconfirmedMessages {
   /** The remaining messages stay queued in the local broker. */
   close(): void {
     this.#timer?.cancel();
+    for (const timeout of this.#timeouts) timeout.cancel();
   }
 
   #ping(): void {
@@ -65,10 +78,18 @@ export class UnconfirmedMessages {
     this.#timer = undefined;
     if (count === 0) return;
     this.#timer = clock.setTimer(PING_INTERVAL_MS, () => this.#ping());
+    this.#timeouts.push(clock.setTimer(PINGRESP_MS_MAX, () => this.#onTimeout()));
     remote.ping(() => {
+      this.#timeouts.shift()?.cancel();
       this.#acknowledgeOldest(count);
       onConfirmed();
     });
+  }
+
+  #onTimeout(): void {
+    this.#hasTimedOut = true;
+    this.close();
+    this.abandon();
   }
 
   #acknowledgeOldest(count: number): void {
