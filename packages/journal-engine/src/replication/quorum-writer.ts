@@ -161,6 +161,12 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return Math.max(this.#committedMs, at(latestFirst, this.needed - 1));
   }
 
+  /** Whether nothing was committed for a follower timeout, although a quorum is still receiving the next batch. */
+  get isCommittingSlowly(): boolean {
+    const sinceMs = this.clock.now() - this.#deps.limits.followerTimeoutMs;
+    return this.#committedMs <= sinceMs && this.progressMs > sinceMs;
+  }
+
   get isUnderReplicated(): boolean {
     return this.#followers.some(({ isActive }) => !isActive);
   }

@@ -402,6 +402,8 @@ export class Replicator {
     if (verdict === 'stay' || this.#rolling.has(quorum)) return 'stay';
     const hasQuorum = quorum.replicas.length - failing.length >= quorum.needed;
     if (!hasQuorum || !next.every((replica) => quorum.replicas.some((one) => isSameDisk(one, replica)))) return 'roll';
+    // This roll would only retry the same followers, and would resend the batch in transfer from its first byte.
+    if (quorum.isCommittingSlowly) return 'stay';
     if (nowMs - atMs < retryDelayMs(count, this.#options)) return 'stay';
     this.#retries.set(quorum, { count: count + 1, atMs: nowMs });
     return 'roll';
