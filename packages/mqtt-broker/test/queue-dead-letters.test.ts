@@ -295,6 +295,24 @@ it.each([0, 5])('keeps a dead letter whose retry fails on a full disk, behind %d
   expect(await done(queues().dismiss('q', 'all'))).toMatchObject({ count: 1 });
 });
 
+it('leaves the disk reserve to deletions if large retries fail on a full disk', async () => {
+  await start();
+  for (const topicName of jobs(7))
+    await done(test.broker.publish({ topicName, payload: Buffer.alloc(900_000), qos: 1 }));
+  await fail();
+  const full = fillDisk();
+  await done(queues().retry('q', 'all'));
+  await fail();
+  expect(await letters()).toHaveLength(4);
+  full.mockRestore();
+  await test.advance('2s');
+  expect(await letters()).toHaveLength(7);
+  fillDisk();
+  await done(queues().retry('q', [await idOf(0)]));
+  expect(await fail()).toHaveLength(1);
+  expect(await letters()).toHaveLength(7);
+});
+
 it('refuses a selection that could be mistaken for all, and an unknown queue', async () => {
   await start();
   for (const selection of [undefined, 'an-id', {}, { topicFilter: 'a/#/b' }, [1]])

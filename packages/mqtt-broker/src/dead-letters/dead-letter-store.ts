@@ -2,6 +2,7 @@
 // stream gets a copy.
 
 import { setMaxListeners } from 'node:events';
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -11,6 +12,7 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { isRefusedMessage } from '../access/reserved-topics.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { EventLog } from '../diagnostics/event-log.js';
+import { encodeStoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { MqttError } from '../protocol/errors.js';
@@ -40,6 +42,8 @@ export interface DeadLetterStoreDeps {
 }
 
 const RETRY_MS = 500;
+/** A replaced dead letter frees its space only in a later compaction, so most of the reserve must stay for deletions. */
+const RESERVE_BYTES_MAX = 4 * MiB;
 const TRUNCATED = 'a dead letter was too large to be stored whole';
 
 export class DeadLetterStore {
@@ -48,6 +52,8 @@ export class DeadLetterStore {
   readonly #deps: DeadLetterStoreDeps;
   readonly #log: RateLimitedLog;
   readonly #closed = new AbortController();
+  /** The size of the dead letters that may have used the disk reserve since one was last stored without it. */
+  #reserveBytes = 0;
 
   constructor(deps: DeadLetterStoreDeps) {
     this.#deps = deps;
@@ -138,8 +144,18 @@ export class DeadLetterStore {
     const fitsIndex = isRetried || shard.hasCapacity(name.group);
     if (id === undefined || !isWhole || !sharePolicies.isQueue(name) || !fitsIndex || !mayAdd()) return false;
     const stored = { ...letter, publisherId: '', publishedAtMs: Math.floor(clock.wallTime()), expiresAtMs: undefined };
-    // A retried dead letter can be neither retried nor dismissed until it is replaced, which frees as much as it takes.
-    await shard.add(name.group, [{ id, letter: stored }], isRetried ? 'reclaim' : undefined);
+    // A retried dead letter can be neither retried nor dismissed until it is replaced, so it may use the reserve.
+    const bytes = isRetried ? encodeStoredMessage(stored).length : Number.POSITIVE_INFINITY;
+    if (this.#reserveBytes + bytes > RESERVE_BYTES_MAX) {
+      await shard.add(name.group, [{ id, letter: stored }]);
+      this.#reserveBytes = 0;
+      return true;
+    }
+    this.#reserveBytes += bytes;
+    await shard.add(name.group, [{ id, letter: stored }], 'reclaim').catch((error: unknown) => {
+      this.#reserveBytes = Math.max(0, this.#reserveBytes - bytes);
+      throw error;
+    });
     return true;
   }
 }
