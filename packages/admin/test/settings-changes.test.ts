@@ -55,6 +55,7 @@ it('holds back new rules with the stricter default that they were written for', 
   expect(reload).toEqual(result(0, /without a confirmation.*mqtt.acl.default, mqtt.acl.rules. Run `reload --yes`/));
   expect(reload.text).not.toMatch(/restart/);
   expect(await server.run('status')).toEqual(result(0, /held back until `reload --yes`.*mqtt.acl.rules/));
+  expect(await server.run('config export')).toEqual(result(0, /mqtt.acl.rules awaits `reload --yes`/));
   expect(await server.readable(topics)).toEqual(['granted', 'unlisted']);
   await server.run('reload --yes');
   expect(await server.readable(topics)).toEqual(['granted']);

@@ -6,7 +6,13 @@ import * as z from 'zod';
 import { defineOperation } from './operation.js';
 import { unavailable } from './operation-error.js';
 
-const BrokerExport = z.object({ text: z.string(), hasFile: z.boolean(), restartRequired: z.array(z.string()) });
+const BrokerExport = z.object({
+  text: z.string(),
+  hasFile: z.boolean(),
+  restartRequired: z.array(z.string()),
+  /** The settings that `reload --yes` would apply. Earlier releases omit it. */
+  unconfirmed: z.array(z.string()).optional(),
+});
 
 export const exportBrokerSettings = defineOperation({
   summary: 'Returns the shared settings in effect on this node',
@@ -15,10 +21,11 @@ export const exportBrokerSettings = defineOperation({
   role: 'admin',
   needs: 'node',
   output: BrokerExport,
-  run: async (_input, { node: { settings } }) => ({
+  run: async (_input, { node: { settings, reloader } }) => ({
     text: exportSettings(settings.effective),
     hasFile: settings.own.hasSharedSettings === true,
     restartRequired: clusterChanges(settings.effective, settings.requested).map(({ key }) => key),
+    unconfirmed: [...reloader.unconfirmed],
   }),
 });
 
@@ -43,13 +50,16 @@ export const exportSharedSettings = defineOperation({
         'The cluster has no stored configuration, and no broker has reported its settings.',
         'Start a broker of this release.',
       );
-    const { node: nodeId, text, restartRequired } = chosen;
+    const { node: nodeId, text, restartRequired, unconfirmed = [] } = chosen;
     const warnings = [
       ...brokers.flatMap((one) => (one.hasFile && one.text !== text ? `Node ${one.node} has other settings.` : [])),
       ...[...missing, ...answers.filter(({ output }) => !output)].map(
         ({ node }) => `Node ${node} did not report its settings.`,
       ),
-      ...restartRequired.map((key) => `A new value of ${key} awaits a restart, and is not in this file.`),
+      ...[...new Set([...restartRequired, ...unconfirmed])].map(
+        (key) =>
+          `A new value of ${key} awaits ${unconfirmed.includes(key) ? '`reload --yes`' : 'a restart'}, and is not in this file.`,
+      ),
     ];
     return { nodeId, text: `# Exported from the settings in effect on node ${nodeId}.\n\n${text}`, warnings };
   },
