@@ -36,6 +36,9 @@ const encode = (headers: Headers): Buffer =>
     JSON.stringify(headers, (name, value) => (name === '' || name === ':status' ? value : [value].flat().join(', '))),
   );
 
+/** Node settles pending promises between two frames. grpc-js needs that to notice a GOAWAY right after SETTINGS. */
+const afterPromises = (act: () => void): void => queueMicrotask(() => process.nextTick(act));
+
 class Stream extends Duplex {
   readonly session: Session;
   readonly id: number;
@@ -231,12 +234,16 @@ class Session extends EventEmitter {
     if (type === 'settings') this.emit('remoteSettings', {});
     else if (type === 'ping') this.send('pong');
     else if (type === 'pong') this.#pings.shift()?.(null, 0);
-    else if (type === 'goaway') {
-      this.emit('goaway', NGHTTP2_NO_ERROR, 0);
-      this.close();
-    } else if (type !== 'request') this.streams.get(id)?.onFrame(type, payload);
+    else if (type === 'goaway') afterPromises(() => this.#onGoaway());
+    else if (type !== 'request') this.streams.get(id)?.onFrame(type, payload);
     else if (this.closed) this.send('reset', id, Buffer.of(NGHTTP2_REFUSED_STREAM));
     else this.#server?.emit('stream', new Stream(this, id), JSON.parse(payload.toString()));
+  }
+
+  #onGoaway(): void {
+    if (this.destroyed) return;
+    this.emit('goaway', NGHTTP2_NO_ERROR, 0);
+    this.close();
   }
 }
 
