@@ -8,6 +8,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { CREDITS_MAX, GRANT_CREDITS, LoginAllowance } from '../src/limits/login-pacer.js';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
+import { RECOVERY_MS } from '../src/transport/accept-throttle.js';
 import { resolveListener } from '../src/transport/listener-options.js';
 import { openListener } from '../src/transport/open-listener.js';
 
@@ -97,6 +98,17 @@ describe.each([
       expect(await received).toEqual([...'abc'].map(connectOf));
     },
   );
+
+  itOnLinux('throttles again in a later overload', async () => {
+    await using server = await overloaded(options);
+    for (let overload = 0; overload < 2; overload++) {
+      const impatient = await server.arrive(connectOf('x'));
+      server.clock.advance(RECOVERY_MS); // ends the first throttling
+      await impatient.end().whenClosed;
+    }
+    for (const name of 'abc') await server.arrive(connectOf(name));
+    expect(server.sockets.size).toBe(1);
+  });
 
   it('spends no credit on silent sockets', async () => {
     await using server = await overloaded(options);

@@ -26,6 +26,7 @@ export function listeningSocketOf(server: Server): ListeningSocket | undefined {
   // libuv polls for connections and for bytes in the same way, so readStop() also stops accept(). It works only on a
   // handle that is marked as readable. connect() sets that mark, and then fails with EISCONN without sending anything.
   handle.connect(new binding.TCPConnectWrap(), '127.0.0.1', 0);
+  handle.readStop(); // readStart() fails on a handle that an earlier call has left reading
   if (handle.readStart() !== 0) return undefined;
   return {
     pause: () => void (server.listening && handle.readStop()),
