@@ -3,6 +3,10 @@
 //
 // Accepting and closing a socket is cheap, but not 10,000 times a second. A burst that the broker can serve in time is
 // never throttled, because a retransmission takes a second or more.
+//
+// Node cannot read the length of the kernel's queue. But it accepts one socket per event-loop iteration, so a long run
+// of iterations that each accept one shows that sockets are waiting there. Runs are not counted on a port that several
+// processes share: their credits run out, which shows the overload.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { ListeningSocket } from './listening-socket.js';
@@ -25,13 +29,32 @@ type State =
 export class AcceptThrottle {
   readonly #clock: Clock;
   readonly #listeningSocket: () => ListeningSocket | undefined;
+  readonly #isPortShared: boolean;
   #state: State = { name: 'off' };
   /** The clients that have given up since the start of the current period. */
   #abandoned = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
+  /** The sockets that were accepted since the kernel's queue was last found empty. */
+  #acceptedInRun = 0;
+  /** `extended`: the run continues into the next event-loop iteration. `unwatched`: no check is scheduled. */
+  #run: 'unwatched' | 'watched' | 'extended' = 'unwatched';
 
-  constructor(clock: Clock, listeningSocket: () => ListeningSocket | undefined) {
+  constructor(clock: Clock, listeningSocket: () => ListeningSocket | undefined, { isPortShared = false } = {}) {
+    this.#isPortShared = isPortShared;
     this.#clock = clock;
     this.#listeningSocket = listeningSocket;
+  }
+
+  /** Whether new sockets have probably waited in the kernel's queue. */
+  get isBehind(): boolean {
+    return this.#acceptedInRun >= THROTTLED_BACKLOG;
+  }
+
+  /** Counts a new socket. Being behind prolongs the throttling but does not start it: the clients may be patient. */
+  onAccepted(): void {
+    if (this.#isPortShared) return;
+    this.#acceptedInRun++;
+    this.#extendRun();
+    if (this.isBehind && this.#state.name === 'accepting') this.onOverload();
   }
 
   /** Counts a client that has sent bytes, and has then given up before its admission. */
@@ -65,7 +88,9 @@ export class AcceptThrottle {
   }
 
   resume(): void {
-    if (this.#state.name === 'paused') this.#accept(this.#state.socket);
+    if (this.#state.name !== 'paused') return;
+    this.#accept(this.#state.socket);
+    if (this.#acceptedInRun > 0) this.#extendRun();
   }
 
   /** Stops throttling. */
@@ -79,6 +104,26 @@ export class AcceptThrottle {
 
   #accept(socket: ListeningSocket): void {
     socket.resume();
-    this.#state = { name: 'accepting', socket, recovery: this.#clock.setTimer(RECOVERY_MS, () => this.stop()) };
+    // A slow process may need longer than this to fall behind, so the throttling does not end during a run.
+    const recovery = this.#clock.setTimer(RECOVERY_MS, () => {
+      if (this.#run === 'unwatched') this.stop();
+      else this.onOverload();
+    });
+    this.#state = { name: 'accepting', socket, recovery };
   }
+
+  #extendRun(): void {
+    if (this.#run === 'unwatched') this.#clock.setImmediate(this.#checkRun);
+    this.#run = 'extended';
+  }
+
+  readonly #checkRun = (): void => {
+    if (this.#run === 'extended') {
+      this.#run = 'watched';
+      this.#clock.setImmediate(this.#checkRun);
+      return;
+    }
+    this.#run = 'unwatched';
+    if (this.#state.name !== 'paused') this.#acceptedInRun = 0; // a paused listener learns nothing about the queue
+  };
 }

@@ -36,7 +36,7 @@ function setUp(logins: 'congested' | 'clear') {
     if (hello !== undefined) socket.write(hello);
     return socket;
   };
-  return { clock, listening, started, refusals, arrive, clear: () => backpressure.report(clock, 'clear') };
+  return { clock, queue, throttle, listening, started, refusals, arrive, clear: () => backpressure.report(clock, 'clear') };
 }
 
 async function settle() {
@@ -156,5 +156,44 @@ it('throttles accept() while many clients have given up in the kernel, but not f
   await abandon(1, 'hello');
   expect(listening.backlog).toBe(THROTTLED_BACKLOG);
   await clock.advance(RECOVERY_MS);
+  expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
+});
+
+it('starts no socket that arrives closed while the listener is behind, and throttles accept()', async () => {
+  const { arrive, queue, started, listening, clock } = setUp('clear');
+  for (let i = 0; i < THROTTLED_BACKLOG; i++) {
+    expect(queue.admitsAtOnce()).toBe(true);
+    await nextTurn();
+  }
+  expect(queue.admitsAtOnce()).toBe(false);
+  for (let i = 0; i < ABANDONED_MAX; i++) {
+    const socket = arrive('gone');
+    await new Promise(process.nextTick);
+    clock.advance(5); // each iteration is slow enough to start a batch
+    await nextTurn();
+    socket.end();
+  }
+  arrive('waiting');
+  await settle();
+  expect([started, listening.backlog]).toEqual([['waiting'], THROTTLED_BACKLOG]);
+  expect(queue.admitsAtOnce()).toBe(true);
+});
+
+it('prolongs the throttling while each event-loop iteration accepts a socket, but does not start it', async () => {
+  const { arrive, throttle, listening, clock } = setUp('clear');
+  const acceptSlowly = async () => {
+    for (let i = 0; i < 2 * THROTTLED_BACKLOG; i++) {
+      arrive('hello');
+      clock.advance(RECOVERY_MS / 20);
+      await nextTurn();
+    }
+    await settle();
+  };
+  await acceptSlowly();
+  expect(listening.backlog).toBe(BACKLOG);
+  throttle.onOverload();
+  await acceptSlowly();
+  expect(listening.backlog).toBe(THROTTLED_BACKLOG);
+  clock.advance(RECOVERY_MS);
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
 });

@@ -4,6 +4,8 @@
 //   - A socket enters the queue when its first bytes arrive, so idle sockets delay nobody.
 //   - Sockets start in order of arrival. One that has waited for `yieldAfterMs` yields to all newer ones, because in
 //     strict order a long storm would serve only clients that are about to give up.
+//   - A socket that has waited in the kernel's queue may arrive closed. Its end is read one poll after its bytes, so
+//     while the listener is behind, no socket starts before that poll.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
 //   - A client that gives up after it has yielded shows a lasting overload, and so do many that give up earlier. The
 //     listener then accepts further sockets only while none waits that has not yielded (accept-throttle.ts).
@@ -59,6 +61,8 @@ interface Entry {
   timer: Timer;
   /** When its first bytes arrived. Only then is it in the list that `older` and `newer` link. */
   sinceMs: number | undefined;
+  /** The queue's `#turn` at that time. */
+  turn: number;
   older: Entry | undefined;
   newer: Entry | undefined;
 }
@@ -73,6 +77,8 @@ export class AdmissionQueue {
   #isScheduled = false;
   /** Whether a socket was added since #startAfterAccepting() last looked. */
   #hasNewSocket = false;
+  /** Advances with each event-loop iteration in which the queue runs. */
+  #turn = 0;
 
   constructor(deps: AdmissionQueueDeps) {
     this.#deps = deps;
@@ -83,15 +89,19 @@ export class AdmissionQueue {
    * its first bytes: silent ones would otherwise collect credits, and could then all log in at the same moment.
    */
   admitsAtOnce(): boolean {
-    return this.#entries.size === 0 && (this.#deps.allowance?.take() ?? true);
+    const { throttle, allowance } = this.#deps;
+    if (this.#entries.size > 0 || throttle?.isBehind || allowance?.take() === false) return false;
+    throttle?.onAccepted();
+    return true;
   }
 
   add(socket: WaitingSocket): Place {
     const { clock, timeoutMs, awaited } = this.#deps;
     const timer = clock.setTimer(timeoutMs, () => this.#close(entry, connectTimedOut(awaited)));
-    const entry: Entry = { socket, timer, sinceMs: undefined, older: undefined, newer: undefined };
+    const entry: Entry = { socket, timer, sinceMs: undefined, turn: 0, older: undefined, newer: undefined };
     this.#entries.add(entry);
     this.#hasNewSocket = true;
+    this.#deps.throttle?.onAccepted();
     return { onBytes: () => this.#enqueue(entry), leave: () => this.#leave(entry) };
   }
 
@@ -112,6 +122,7 @@ export class AdmissionQueue {
       ),
     );
     entry.sinceMs = clock.now();
+    entry.turn = this.#turn;
     entry.older = this.#newest;
     if (this.#newest !== undefined) this.#newest.newer = entry;
     this.#newest = entry;
@@ -130,10 +141,10 @@ export class AdmissionQueue {
   }
 
   /** A socket that can start in its first batch does not count as waiting, because every TLS socket passes the queue. */
-  #updateThrottle({ isAfterBatch = false } = {}): void {
+  #updateThrottle({ hasMissedBatch = false } = {}): void {
     const { throttle, backpressure, allowance } = this.#deps;
     if (this.#next === undefined) throttle?.resume();
-    else if (isAfterBatch || backpressure?.isOn || allowance?.isSpent) throttle?.pause();
+    else if (hasMissedBatch || backpressure?.isOn || allowance?.isSpent) throttle?.pause();
   }
 
   #close(entry: Entry, why?: string): void {
@@ -176,9 +187,15 @@ export class AdmissionQueue {
     clock.setImmediate(() => {
       const isAccepting = this.#hasNewSocket && clock.now() < untilMs;
       this.#hasNewSocket = false;
-      if (isAccepting) this.#startAfterAccepting(untilMs);
-      else this.#startBatch();
+      if (isAccepting) {
+        this.#turn++;
+        this.#startAfterAccepting(untilMs);
+      } else this.#startBatch();
     });
+  }
+
+  #awaitsPoll(entry: Entry | undefined): boolean {
+    return entry?.turn === this.#turn && this.#deps.throttle?.isBehind === true;
   }
 
   readonly #startBatch = (): void => {
@@ -187,12 +204,14 @@ export class AdmissionQueue {
     while (this.#next?.sinceMs !== undefined && this.#next.sinceMs <= yieldedUntilMs) this.#next = this.#next.newer;
     for (let started = 0; started < BATCH_SOCKETS; started++) {
       const entry = this.#next ?? this.#newest;
-      if (entry === undefined || allowance?.take() === false) break;
+      if (entry === undefined || this.#awaitsPoll(entry) || allowance?.take() === false) break;
       this.#remove(entry);
       entry.socket.start();
     }
+    const hasMissedBatch = !this.#awaitsPoll(this.#next);
+    this.#turn++;
     this.#isScheduled = false;
     this.#schedule();
-    this.#updateThrottle({ isAfterBatch: true });
+    this.#updateThrottle({ hasMissedBatch });
   };
 }

@@ -35,6 +35,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
         sockets,
         allowance: deps.allowance,
         backpressure: deps.backpressure,
+        isPortShared: common.reusePort,
         trusted,
         certificates,
         allowHalfOpen,

@@ -37,13 +37,15 @@ const TLS_YIELD_AFTER = 0.7;
 /** The same without TLS: a second by default, which leaves even an impatient client time for its login. */
 const PLAIN_YIELD_AFTER = 0.1;
 /** Enough to accept several batches of sockets, and less than one batch of handshakes takes. */
-const TLS_ACCEPTING_MS_MAX = 5;
+const ACCEPTING_MS_MAX = 5;
 
 export interface SocketAcceptorOptions {
   readonly sockets: OpenSocketLimiter;
   readonly allowance?: LoginAllowance | undefined;
   /** Delays only TLS handshakes. Other clients cost little before their password is checked. */
   readonly backpressure?: LoginBackpressure | undefined;
+  /** Whether other processes listen on the same port. Default: false. */
+  readonly isPortShared?: boolean;
   /** Load balancers that send a PROXY header. */
   readonly trusted: TrustedAddressSet;
   /** Whether to trust client certificates that a load balancer has verified. */
@@ -70,7 +72,7 @@ export class SocketAcceptor {
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: boolean }) {
     assert(!inner.listening, 'the inner server must not listen');
     this.#options = options;
-    const throttle = new AcceptThrottle(options.clock, () => listeningSocketOf(this.server));
+    const throttle = new AcceptThrottle(options.clock, () => listeningSocketOf(this.server), options);
     this.#queue = admissionQueueFor(inner, options, throttle);
     this.#handOver = inner instanceof TlsServer ? this.#tlsHandOver(inner) : this.#plainHandOver(inner);
     const { sockets, trusted } = options;
@@ -196,12 +198,13 @@ function admissionQueueFor(inner: Server, options: SocketAcceptorOptions, thrott
       ...common,
       backpressure,
       yieldAfterMs,
-      acceptingMsMax: TLS_ACCEPTING_MS_MAX,
+      acceptingMsMax: ACCEPTING_MS_MAX,
       awaited: 'its TLS handshake',
     });
   }
   const awaited = inner instanceof HttpServer ? 'its WebSocket request' : 'its CONNECT';
-  return new AdmissionQueue({ ...common, yieldAfterMs: timeoutMs * PLAIN_YIELD_AFTER, awaited });
+  const acceptingMsMax = options.isPortShared ? 0 : ACCEPTING_MS_MAX;
+  return new AdmissionQueue({ ...common, yieldAfterMs: timeoutMs * PLAIN_YIELD_AFTER, acceptingMsMax, awaited });
 }
 
 export type Servers = Pick<SocketAcceptor, 'server' | 'second'>;
