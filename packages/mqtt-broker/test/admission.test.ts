@@ -102,8 +102,9 @@ describe.each([
   itOnLinux('throttles again in a later overload', async () => {
     await using server = await overloaded(options);
     for (let overload = 0; overload < 2; overload++) {
-      const impatient = await server.arrive(connectOf('x'));
       server.clock.advance(RECOVERY_MS); // ends the first throttling
+      const impatient = await server.arrive(connectOf('x'));
+      server.clock.advance(1000);
       await impatient.end().whenClosed;
     }
     for (const name of 'abc') await server.arrive(connectOf(name));

@@ -36,7 +36,8 @@ function setUp(logins: 'congested' | 'clear') {
     if (hello !== undefined) socket.write(hello);
     return socket;
   };
-  return { clock, queue, throttle, listening, started, refusals, arrive, clear: () => backpressure.report(clock, 'clear') };
+  const clear = () => backpressure.report(clock, 'clear');
+  return { clock, queue, throttle, listening, started, refusals, arrive, clear };
 }
 
 async function settle() {
