@@ -1,4 +1,7 @@
-import { readFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { serviceSetup } from './service-setup.js';
 
@@ -29,4 +32,18 @@ it.each([
 
 it.each(["/opt/ann's/server", '/opt/a\nEOF\n/server'])('%j is refused, as systemd would', (path) => {
   expect(() => setupAt(path)).toThrow('systemd runs no program');
+});
+
+(process.platform === 'linux' ? it : it.skip)('the script keeps one copy of an edited unit', () => {
+  const { unit, script } = setupAt('/usr/local/bin/robust-server');
+  const [steps = ''] = /(?<=^unit=\S+\n).*^rm .*?$/ms.exec(script) ?? [];
+  const cwd = mkdtempSync(join(tmpdir(), 'robustmq-unit-'));
+  try {
+    writeFileSync(join(cwd, 'a.service'), '# edited\n');
+    execFileSync('sh', ['-ec', `unit=a.service\n${steps}\n${steps}`], { cwd });
+    const contents = readdirSync(cwd).map((name) => [name, readFileSync(join(cwd, name), 'utf8')]);
+    expect(Object.fromEntries(contents)).toEqual({ 'a.service': unit, 'a.service.~1~': '# edited\n' });
+  } finally {
+    rmSync(cwd, { recursive: true });
+  }
 });
