@@ -198,3 +198,14 @@ it('prolongs the throttling while each event-loop iteration accepts a socket, bu
   clock.advance(RECOVERY_MS);
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
 });
+
+it('starts one socket per event-loop iteration if its client has published without waiting for CONNACK', async () => {
+  const { arrive, started } = setUp('clear');
+  const sent = [...'123'].map((payload) => `\x10\x01a\x30\x01${payload}`);
+  for (const bytes of sent) arrive(bytes);
+  await new Promise(process.nextTick);
+  for (let count = 1; count <= sent.length; count++) {
+    await nextTurn();
+    expect(started).toEqual(sent.slice(0, count));
+  }
+});

@@ -6,6 +6,8 @@
 //     strict order a long storm would serve only clients that are about to give up.
 //   - A socket that has waited in the kernel's queue may arrive closed. Its end is read one poll after its bytes, so
 //     while the listener is behind, no socket starts before that poll.
+//   - A socket whose CONNECT is followed by a PUBLISH ends its batch. The same client's next connection would otherwise
+//     take over before that message is processed.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
 //   - A client that gives up after it has yielded shows a lasting overload, and so do many that give up earlier. The
 //     listener then accepts further sockets only while none waits that has not yielded (accept-throttle.ts).
@@ -32,7 +34,7 @@ export interface WaitingSocket {
 /** A socket's place in the queue. */
 export interface Place {
   /** Called when bytes have arrived. */
-  onBytes(): void;
+  onBytes(read: { readonly hasPublish: boolean }): void;
   /** Called when the client has given up. */
   leave(): void;
 }
@@ -63,6 +65,8 @@ interface Entry {
   sinceMs: number | undefined;
   /** The queue's `#turn` at that time. */
   turn: number;
+  /** Whether the client has sent a PUBLISH without waiting for CONNACK. */
+  hasPublish: boolean;
   older: Entry | undefined;
   newer: Entry | undefined;
 }
@@ -98,11 +102,23 @@ export class AdmissionQueue {
   add(socket: WaitingSocket): Place {
     const { clock, timeoutMs, awaited } = this.#deps;
     const timer = clock.setTimer(timeoutMs, () => this.#close(entry, connectTimedOut(awaited)));
-    const entry: Entry = { socket, timer, sinceMs: undefined, turn: 0, older: undefined, newer: undefined };
+    const entry: Entry = {
+      socket,
+      timer,
+      sinceMs: undefined,
+      turn: 0,
+      hasPublish: false,
+      older: undefined,
+      newer: undefined,
+    };
     this.#entries.add(entry);
     this.#hasNewSocket = true;
     this.#deps.throttle?.onAccepted();
-    return { onBytes: () => this.#enqueue(entry), leave: () => this.#leave(entry) };
+    const onBytes: Place['onBytes'] = ({ hasPublish }) => {
+      entry.hasPublish = hasPublish;
+      this.#enqueue(entry);
+    };
+    return { onBytes, leave: () => this.#leave(entry) };
   }
 
   /** Closes all waiting sockets. */
@@ -185,7 +201,8 @@ export class AdmissionQueue {
   #startAfterAccepting(untilMs: number): void {
     const { clock } = this.#deps;
     clock.setImmediate(() => {
-      const isAccepting = this.#hasNewSocket && clock.now() < untilMs;
+      // Sockets with a PUBLISH start one at a time, so accepting ahead would only make them yield and lose their order.
+      const isAccepting = this.#hasNewSocket && clock.now() < untilMs && !this.#next?.hasPublish;
       this.#hasNewSocket = false;
       if (isAccepting) {
         this.#turn++;
@@ -207,6 +224,7 @@ export class AdmissionQueue {
       if (entry === undefined || this.#awaitsPoll(entry) || allowance?.take() === false) break;
       this.#remove(entry);
       entry.socket.start();
+      if (entry.hasPublish) break;
     }
     const hasMissedBatch = !this.#awaitsPoll(this.#next);
     this.#turn++;

@@ -24,8 +24,9 @@ export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSock
     const chunk: Buffer | null = socket.read();
     if (chunk === null) return;
     read = read === NOTHING ? chunk : Buffer.concat([read, chunk]);
-    place.onBytes();
-    if (read.length <= READ_BYTES_MAX && !containsPublish(read)) return;
+    const hasPublish = containsPublish(read);
+    place.onBytes({ hasPublish });
+    if (read.length <= READ_BYTES_MAX && !hasPublish) return;
     // Stop reading. The socket's end then goes unnoticed, so a client that publishes and closes stays in the queue.
     socket.off('readable', onReadable).on('readable', stayPaused);
     putBack();

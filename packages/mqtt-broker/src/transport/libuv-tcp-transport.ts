@@ -218,7 +218,7 @@ class DirectTransport implements ClientTransport {
   #buffer(chunk: Buffer): void {
     this.#unread = this.#unread === undefined ? chunk : Buffer.concat([this.#unread, chunk]);
     if (this.#unread.length >= PAUSED_BYTES_MAX) this.stopReading();
-    this.#place?.onBytes();
+    this.#place?.onBytes({ hasPublish: containsPublish(this.#unread) });
   }
 
   stopReading(): void {
