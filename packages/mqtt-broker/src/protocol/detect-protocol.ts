@@ -18,3 +18,6 @@ export function foreignProtocolOf(
   if (start.startsWith('PROXY ') || start.startsWith('\r\n\r\n\0\r\nQUIT\n')) return { kind: 'proxy', why: PROXY };
   return /^(GET|HEAD|POST|PUT|OPTIONS|PRI) /.test(start) ? { kind: 'http', why: HTTP } : undefined;
 }
+
+/** The first byte of a TLS handshake. */
+export const TLS_HANDSHAKE = 0x16;

@@ -15,6 +15,8 @@ export interface HoldSocketDeps<Socket> {
   /** The socket has all its bytes again when this is called. */
   readonly start: (socket: Socket) => void;
   readonly onRefused: (socket: Socket, why: string) => void;
+  /** Whether the first bytes are of another protocol. The socket then starts even if it ends, so that the log says so. */
+  readonly isOtherProtocol?: (bytes: Buffer) => boolean;
 }
 
 export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSocketDeps<Socket>): void {
@@ -26,7 +28,7 @@ export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSock
     read = read === NOTHING ? chunk : Buffer.concat([read, chunk]);
     const hasPublish = containsPublish(read);
     place.onBytes({ hasPublish });
-    if (read.length <= READ_BYTES_MAX && !hasPublish) return;
+    if (read.length <= READ_BYTES_MAX && !hasPublish && !deps.isOtherProtocol?.(read)) return;
     // Stop reading. The socket's end then goes unnoticed, so a client that publishes and closes stays in the queue.
     socket.off('readable', onReadable).on('readable', stayPaused);
     putBack();

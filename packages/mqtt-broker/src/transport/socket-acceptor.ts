@@ -20,6 +20,7 @@ import type { LoginBackpressure } from '../limits/login-backpressure.js';
 import type { LoginAllowance } from '../limits/login-pacer.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
+import { TLS_HANDSHAKE } from '../protocol/detect-protocol.js';
 import { AcceptThrottle } from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
 import { acceptQuickly } from './fast-accept.js';
@@ -140,7 +141,8 @@ export class SocketAcceptor {
       slow.onStarted(socket);
       inner.emit('connection', socket);
     };
-    const deps = { queue: this.#queue, start, onRefused };
+    const isOtherProtocol = (bytes: Buffer): boolean => bytes[0] !== TLS_HANDSHAKE;
+    const deps = { queue: this.#queue, start, onRefused, isOtherProtocol };
     return (socket) => holdSocket(socket, deps);
   }
 

@@ -2,7 +2,7 @@ import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
-import { foreignProtocolOf } from '../protocol/detect-protocol.js';
+import { foreignProtocolOf, TLS_HANDSHAKE } from '../protocol/detect-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener-interface.js';
 import { handshakeTimeoutMs } from './slow-handshakes.js';
 import { boundHost, boundPort, hostOfUrl, listenAt } from './tcp-listener.js';
@@ -15,8 +15,7 @@ export interface WebSocketListenerOptions extends ListenDeps, UpgradeOptions, Pi
 /** How often Node checks for timed-out requests. Its default of 30 seconds is three times the default timeout. */
 const LATE_REQUESTS_INTERVAL_MS = 1_000;
 
-/** The first byte of a TLS handshake and of plain MQTT. */
-const TLS_HANDSHAKE = 0x16;
+/** The first byte of plain MQTT. */
 const MQTT_CONNECT = 0x10;
 
 interface RequestError extends Error {
