@@ -133,7 +133,9 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     const bundles = (file.match(/import \{ createRequire as __createRequire \}[^\0]*/g) ?? []).join('\n');
     const text = bundles.replaceAll('\\\n', '');
     expect(text.match(/robust-server --manual [a-z]/g)?.length).toBeGreaterThan(40);
-    expect(text.match(/(?<![\w/.-])((docs|examples|packaging)\/[\w-]|npx |npm (run (package|example)|start)).{0,40}/g)).toBeNull();
+    expect(
+      text.match(/(?<![\w/.-])((docs|examples|packaging)\/[\w-]|npx |npm (run (package|example)|start)).{0,40}/g),
+    ).toBeNull();
   });
 
   it('has the drivers and the licence notices', async () => {
