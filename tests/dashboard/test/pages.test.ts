@@ -163,6 +163,7 @@ inBrowser('the dashboard', () => {
     });
     await page.goto(`${server.url}/#/streams`);
     expect(await page.locator('td a[aria-current="true"]').first().textContent()).toBe('plant');
+    await page.unrouteAll({ behavior: 'wait' }); // closing would fail a fetch that is in progress
     await page.context().close();
   });
 
@@ -231,6 +232,7 @@ inBrowser('the dashboard', () => {
     const cells = page.locator('.silence section:not(.watched) > .row > :nth-child(-n+2)');
     await cells.first().waitFor();
     expect(new Set(await cells.evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left))).size).toBe(1);
+    await page.unrouteAll({ behavior: 'wait' }); // closing would fail a fetch that is in progress
     await page.context().close();
   });
 
@@ -475,6 +477,7 @@ inBrowser('the everyday jobs', () => {
     await page.getByRole('button', { name: '1 day' }).click();
     await page.getByRole('img', { name: /^Backlog: .* now 3000/ }).waitFor();
     expect([await barriers(page), faults]).toEqual([[], []]);
+    await page.unrouteAll({ behavior: 'wait' }); // closing would fail a fetch that is in progress
     await page.context().close();
   });
 
