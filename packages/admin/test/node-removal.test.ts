@@ -133,7 +133,7 @@ describe('stop --when-safe', () => {
     await journal({ live: [1, 2, 3], shards: [[2]] });
     const refusal = await stop().catch((error: Error) => error.message);
     const postinst = await readFile(new URL('../../../packaging/debian/postinst', import.meta.url), 'utf8');
-    const script = `${postinst.slice(0, postinst.indexOf('case "$1"'))}
+    const script = `${postinst.slice(0, postinst.indexOf('case "$1"')).replace('@SETUP@', '')}
       may_restart() { true; }
       runuser() { [ -z "$ERROR" ] || { echo "$ERROR" >&2; false; }; }
       systemctl() { printf %s "$1"; }
