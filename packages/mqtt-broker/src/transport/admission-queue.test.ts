@@ -199,13 +199,60 @@ it('prolongs the throttling while each event-loop iteration accepts a socket, bu
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
 });
 
+/** A CONNECT and a PUBLISH, as far as the queue reads them. */
+const withPublish = (payload: string) => `\x10\x01a\x30\x01${payload}`;
+
 it('starts one socket per event-loop iteration if its client has published without waiting for CONNACK', async () => {
   const { arrive, started } = setUp('clear');
-  const sent = [...'123'].map((payload) => `\x10\x01a\x30\x01${payload}`);
+  const sent = [...'123'].map(withPublish);
   for (const bytes of sent) arrive(bytes);
   await new Promise(process.nextTick);
   for (let count = 1; count <= sent.length; count++) {
     await nextTurn();
     expect(started).toEqual(sent.slice(0, count));
   }
+});
+
+it('lets no socket pass an earlier one with a PUBLISH, however long that has waited', async () => {
+  const { arrive, started, clock, clear } = setUp('congested');
+  for (const bytes of [withPublish('1'), 'yields', withPublish('2')]) arrive(bytes);
+  await settle();
+  await clock.advance(80);
+  for (const bytes of ['recent', withPublish('3')]) arrive(bytes);
+  await settle();
+  clear();
+  await settle();
+  await settle();
+  expect(started).toEqual([withPublish('1'), withPublish('2'), 'recent', withPublish('3'), 'yields']);
+});
+
+it('returns a socket that has yielded to its place when its PUBLISH arrives', async () => {
+  const { arrive, started, clock, clear } = setUp('congested');
+  const late = arrive(withPublish('1').slice(0, 3));
+  await settle();
+  await clock.advance(200);
+  for (let i = 0; i < 9; i++) arrive('recent');
+  await settle();
+  await clock.advance(50);
+  await settle();
+  expect(started).toEqual(Array(8).fill('recent'));
+  late.write(withPublish('1').slice(3));
+  arrive(withPublish('2'));
+  await settle();
+  clear();
+  await settle();
+  expect(started.slice(8)).toEqual([withPublish('1'), 'recent', withPublish('2')]);
+});
+
+it('throttles accept() until the sockets with a PUBLISH have started, if they have waited for long', async () => {
+  const { arrive, started, listening, clock, clear } = setUp('congested');
+  for (const payload of '123') arrive(withPublish(payload));
+  await settle();
+  await clock.advance(250);
+  await settle();
+  expect([started.length, listening]).toEqual([1, { isPaused: true, backlog: THROTTLED_BACKLOG }]);
+  clear();
+  await settle();
+  await clock.advance(RECOVERY_MS);
+  expect([started.length, listening]).toEqual([3, { isPaused: false, backlog: BACKLOG }]);
 });

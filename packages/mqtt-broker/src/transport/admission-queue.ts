@@ -6,11 +6,12 @@
 //     strict order a long storm would serve only clients that are about to give up.
 //   - A socket that has waited in the kernel's queue may arrive closed. Its end is read one poll after its bytes, so
 //     while the listener is behind, no socket starts before that poll.
-//   - A socket whose CONNECT is followed by a PUBLISH ends its batch. The same client's next connection would otherwise
-//     take over before that message is processed.
+//   - A socket whose CONNECT is followed by a PUBLISH does not yield, and ends its batch. The same client's next
+//     connection would otherwise publish first, or take over before that message is processed.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
-//   - A client that gives up after it has yielded shows a lasting overload, and so do many that give up earlier. The
-//     listener then accepts further sockets only while none waits that has not yielded (accept-throttle.ts).
+//   - A client that gives up after it has yielded shows a lasting overload, and so do many that give up earlier. So does
+//     a PUBLISH that waits for `yieldAfterMs`, because its socket stays even if the client gives up. The listener then
+//     accepts further sockets only while none waits that has not yielded (accept-throttle.ts).
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
@@ -65,18 +66,20 @@ interface Entry {
   sinceMs: number | undefined;
   /** The queue's `#turn` at that time. */
   turn: number;
-  /** Whether the client has sent a PUBLISH without waiting for CONNACK. */
-  hasPublish: boolean;
   older: Entry | undefined;
   newer: Entry | undefined;
 }
+
+const arrivalMs = (entry: Entry | undefined): number => entry?.sinceMs ?? Number.POSITIVE_INFINITY;
 
 /** Its length is bounded by the listener's limit of open sockets. */
 export class AdmissionQueue {
   readonly #deps: AdmissionQueueDeps;
   readonly #entries = new Set<Entry>();
+  /** The entries whose clients have sent a PUBLISH without waiting for CONNACK, in that order. */
+  readonly #publishers = new Set<Entry>();
   #newest: Entry | undefined;
-  /** The oldest entry that is not known to have yielded. */
+  /** The oldest entry that is not known to have waited for `yieldAfterMs`. */
   #next: Entry | undefined;
   #isScheduled = false;
   /** Whether a socket was added since #startAfterAccepting() last looked. */
@@ -102,21 +105,14 @@ export class AdmissionQueue {
   add(socket: WaitingSocket): Place {
     const { clock, timeoutMs, awaited } = this.#deps;
     const timer = clock.setTimer(timeoutMs, () => this.#close(entry, connectTimedOut(awaited)));
-    const entry: Entry = {
-      socket,
-      timer,
-      sinceMs: undefined,
-      turn: 0,
-      hasPublish: false,
-      older: undefined,
-      newer: undefined,
-    };
+    const entry: Entry = { socket, timer, sinceMs: undefined, turn: 0, older: undefined, newer: undefined };
     this.#entries.add(entry);
     this.#hasNewSocket = true;
     this.#deps.throttle?.onAccepted();
     const onBytes: Place['onBytes'] = ({ hasPublish }) => {
-      entry.hasPublish = hasPublish;
-      this.#enqueue(entry);
+      if (!this.#entries.has(entry)) return;
+      if (hasPublish) this.#publishers.add(entry);
+      if (entry.sinceMs === undefined) this.#enqueue(entry);
     };
     return { onBytes, leave: () => this.#leave(entry) };
   }
@@ -127,8 +123,14 @@ export class AdmissionQueue {
     this.#deps.throttle?.stop();
   }
 
+  /** The oldest entry that has not yielded. */
+  get #first(): Entry | undefined {
+    if (this.#publishers.size === 0) return this.#next;
+    const [publisher] = this.#publishers;
+    return arrivalMs(publisher) < arrivalMs(this.#next) ? publisher : this.#next;
+  }
+
   #enqueue(entry: Entry): void {
-    if (entry.sinceMs !== undefined || !this.#entries.has(entry)) return;
     const { clock, yieldAfterMs, awaited } = this.#deps;
     entry.timer.cancel();
     entry.timer = clock.setTimer(yieldAfterMs + YIELDING_MS_MAX, () =>
@@ -159,7 +161,7 @@ export class AdmissionQueue {
   /** A socket that can start in its first batch does not count as waiting, because every TLS socket passes the queue. */
   #updateThrottle({ hasMissedBatch = false } = {}): void {
     const { throttle, backpressure, allowance } = this.#deps;
-    if (this.#next === undefined) throttle?.resume();
+    if (this.#first === undefined) throttle?.resume();
     else if (hasMissedBatch || backpressure?.isOn || allowance?.isSpent) throttle?.pause();
   }
 
@@ -171,6 +173,7 @@ export class AdmissionQueue {
 
   #remove(entry: Entry): void {
     if (!this.#entries.delete(entry)) return;
+    this.#publishers.delete(entry);
     const { older, newer, timer } = entry;
     timer.cancel();
     if (older !== undefined) older.newer = newer;
@@ -201,8 +204,8 @@ export class AdmissionQueue {
   #startAfterAccepting(untilMs: number): void {
     const { clock } = this.#deps;
     clock.setImmediate(() => {
-      // Sockets with a PUBLISH start one at a time, so accepting ahead would only make them yield and lose their order.
-      const isAccepting = this.#hasNewSocket && clock.now() < untilMs && !this.#next?.hasPublish;
+      // Sockets with a PUBLISH start one at a time and are never dropped, so accepting ahead would only delay them.
+      const isAccepting = this.#hasNewSocket && clock.now() < untilMs && this.#publishers.size === 0;
       this.#hasNewSocket = false;
       if (isAccepting) {
         this.#turn++;
@@ -216,17 +219,19 @@ export class AdmissionQueue {
   }
 
   readonly #startBatch = (): void => {
-    const { clock, yieldAfterMs, allowance } = this.#deps;
+    const { clock, yieldAfterMs, allowance, throttle } = this.#deps;
     const yieldedUntilMs = clock.now() - yieldAfterMs;
     while (this.#next?.sinceMs !== undefined && this.#next.sinceMs <= yieldedUntilMs) this.#next = this.#next.newer;
+    if (arrivalMs(this.#first) <= yieldedUntilMs) throttle?.onOverload();
     for (let started = 0; started < BATCH_SOCKETS; started++) {
-      const entry = this.#next ?? this.#newest;
+      const entry = this.#first ?? this.#newest;
       if (entry === undefined || this.#awaitsPoll(entry) || allowance?.take() === false) break;
+      const hasPublish = this.#publishers.has(entry);
       this.#remove(entry);
       entry.socket.start();
-      if (entry.hasPublish) break;
+      if (hasPublish) break;
     }
-    const hasMissedBatch = !this.#awaitsPoll(this.#next);
+    const hasMissedBatch = !this.#awaitsPoll(this.#first);
     this.#turn++;
     this.#isScheduled = false;
     this.#schedule();
