@@ -204,7 +204,7 @@ export class AdmissionQueue {
   #startAfterAccepting(untilMs: number): void {
     const { clock } = this.#deps;
     clock.setImmediate(() => {
-      // Sockets with a PUBLISH start one at a time and are never dropped, so accepting ahead would only delay them.
+      // Sockets with a PUBLISH start singly, even if their clients have left, so accepting ahead would delay them.
       const isAccepting = this.#hasNewSocket && clock.now() < untilMs && this.#publishers.size === 0;
       this.#hasNewSocket = false;
       if (isAccepting) {
