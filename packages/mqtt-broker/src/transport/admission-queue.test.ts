@@ -226,7 +226,7 @@ it('lets no socket pass an earlier one with a PUBLISH, however long that has wai
   expect(started).toEqual([withPublish('1'), withPublish('2'), 'recent', withPublish('3'), 'yields']);
 });
 
-it('returns a socket that has yielded to its place when its PUBLISH arrives', async () => {
+it('starts a socket that has yielded before newer ones once its PUBLISH arrives', async () => {
   const { arrive, started, clock, clear } = setUp('congested');
   const late = arrive(withPublish('1').slice(0, 3));
   await settle();
