@@ -1,6 +1,6 @@
 // Runs a command of robust-server in this process.
 
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { readEnvironment } from '@robustmq/node-runtime';
 import { type CommandStreams, programOf } from '../src/cli/command-line.js';
 import { parseCommand } from '../src/cli-parser/command-table-parser.js';
@@ -30,6 +30,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
     writeError: (line: string) => remarks.push(line) && onRemark?.(line),
     isOutputTerminal: isTerminal,
     input: Object.assign(Readable.from(input === '' ? [] : [input]), { isTTY: isTerminal }),
+    prompts: new PassThrough(),
   };
   const exitCode = (await (await parseCommand(commandTable(streams, options), argv))?.()) ?? 0;
   return { exitCode, lines, remarks };

@@ -71,7 +71,7 @@ export const accessCommands: readonly AdminCommand[] = [
       { typed: 'users add pump-7 --generate', does: 'print a new password for a device' },
       { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
     ],
-    run: async (given, { client, input, result, remark, warn }) => {
+    run: async (given, { client, input, prompts, result, remark, warn }) => {
       const { generatePassword, setUser } = await import('../operations/users.js');
       const { name: username, role, withoutScram, keepConnections } = given;
       const user = {
@@ -86,7 +86,7 @@ export const accessCommands: readonly AdminCommand[] = [
         remark(`user ${username} saved on all nodes; store this password now: it cannot be shown again`);
         return warn(generated);
       }
-      const password = await readPassword(input);
+      const password = await readPassword(input, prompts);
       const output = await client.call(setUser, { ...user, password }).catch(asInvalidSetting);
       result(output, `user ${username} saved on all nodes`);
       return warn(output);

@@ -127,6 +127,7 @@ async function run(
     writeError: (line) => streams.writeError(asText(line)),
     isOutputTerminal: streams.isOutputTerminal,
     input: streams.input,
+    prompts: streams.prompts,
     stop: runContext.stopSignal,
   });
   const load = (named: ConfigFlags & SettingFlags = flags, environment = runContext.environment) => {

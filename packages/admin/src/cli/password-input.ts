@@ -7,8 +7,8 @@ import { interrupted, NOTHING_CHANGED, type Terminal } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
 
-export async function readPassword(input: Terminal['input']): Promise<string> {
-  if (input.isTTY === true) return await promptPasswordTwice(input);
+export async function readPassword(input: Terminal['input'], prompts: Writable = process.stderr): Promise<string> {
+  if (input.isTTY === true) return await promptPasswordTwice(input, prompts);
   const chunks: Buffer[] = [];
   for await (const chunk of input) {
     chunks.push(Buffer.from(chunk));
@@ -23,7 +23,7 @@ export async function readPassword(input: Terminal['input']): Promise<string> {
 }
 
 /** Prompts twice, because a typo is invisible without echo. */
-async function promptPasswordTwice(input: Terminal['input']): Promise<string> {
+async function promptPasswordTwice(input: Terminal['input'], prompts: Writable): Promise<string> {
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input, output, terminal: true });
   const typed = lines[Symbol.asyncIterator]();
@@ -34,9 +34,9 @@ async function promptPasswordTwice(input: Terminal['input']): Promise<string> {
     lines.close();
   });
   const ask = async (query: string): Promise<string> => {
-    process.stderr.write(query);
+    prompts.write(query);
     const { value, done } = await typed.next();
-    process.stderr.write('\n');
+    prompts.write('\n');
     if (done) throw whyEnded();
     return value;
   };

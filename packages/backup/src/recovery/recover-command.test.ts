@@ -10,5 +10,12 @@ it.each([
 ])('the answer "$typed" to the plan (terminal: $isTTY) results in $outcome', async ({ typed, isTTY, outcome }) => {
   const input = Object.assign(new PassThrough(), { isTTY });
   input.write(`${typed}\n`);
-  expect(await confirmPlan([2, 3], { print: () => {}, input, stop: new AbortController().signal })).toBe(outcome);
+  expect(
+    await confirmPlan([2, 3], {
+      print: () => {},
+      input,
+      prompts: new PassThrough(),
+      stop: new AbortController().signal,
+    }),
+  ).toBe(outcome);
 });

@@ -224,7 +224,7 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
 /** Prompts for confirmation. Returns the exit code of the command if the plan is not confirmed. */
 export async function confirmPlan(
   lost: readonly number[],
-  terminal: Pick<OfflineTerminal, 'print' | 'input' | 'stop'>,
+  terminal: Pick<OfflineTerminal, 'print' | 'input' | 'prompts' | 'stop'>,
 ): Promise<'confirmed' | ExitCode> {
   if (await isConfirmed(lost, terminal)) return 'confirmed';
   terminal.print(`nothing was changed; to apply this plan, add --lost ${lost.join(',')}`);
@@ -234,11 +234,11 @@ export async function confirmPlan(
 
 async function isConfirmed(
   lost: readonly number[],
-  { input, stop }: Pick<OfflineTerminal, 'input' | 'stop'>,
+  { input, prompts, stop }: Pick<OfflineTerminal, 'input' | 'prompts' | 'stop'>,
 ): Promise<boolean> {
   if (input.isTTY !== true) return false;
   const question = `type the ids of these nodes to declare them permanently lost (${lost.join(',')}): `;
-  const typed = await prompt(question, input, stop);
+  const typed = await prompt(question, input, stop, prompts);
   return typed.trim() !== '' && numbersIn(typed).join() === lost.join();
 }
 

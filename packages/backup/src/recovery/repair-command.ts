@@ -44,6 +44,6 @@ export async function repairNode(
   }
 }
 
-async function isConfirmed(damage: DirectoryDamage, { input, stop }: OfflineTerminal): Promise<boolean> {
-  return input.isTTY === true && (await prompt(repairPrompt(damage), input, stop)).trim() === 'yes';
+async function isConfirmed(damage: DirectoryDamage, { input, prompts, stop }: OfflineTerminal): Promise<boolean> {
+  return input.isTTY === true && (await prompt(repairPrompt(damage), input, stop, prompts)).trim() === 'yes';
 }

@@ -4,20 +4,23 @@ import { createTerminal, type TerminalFlags } from './command-terminal.js';
 
 function terminalWith(flags: TerminalFlags, { typed = '', isInputTerminal = true, isOutputTerminal = true } = {}) {
   const [output, errors]: [string[], string[]] = [[], []];
+  const prompts = new PassThrough();
   const terminal = createTerminal(flags, {
+    prompts,
     input: Object.assign(new PassThrough().end(typed), { isTTY: isInputTerminal }),
     isOutputTerminal,
     writeOutput: (line) => output.push(line),
     writeError: (line) => errors.push(line),
     stop: new AbortController().signal,
   });
-  return { terminal, output, errors };
+  return { terminal, output, errors, prompts };
 }
 
 it.each(['y\n', ' YES \n'])('the answer %j confirms the loss that was shown', async (typed) => {
-  const { terminal, output } = terminalWith({}, { typed });
+  const { terminal, output, prompts } = terminalWith({}, { typed });
   await terminal.confirm(() => '3 messages are deleted');
   expect(output).toEqual(['3 messages are deleted']);
+  expect(String(prompts.read())).toBe('Continue? [y/N] ');
 });
 
 it.each(['n\n', '\n', 'yesterday\n', ''])('the answer %j declines', async (typed) => {

@@ -1,6 +1,6 @@
 // The input and output of a command: text or JSON, and the confirmation before data is destroyed.
 
-import type { Readable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED, prompt } from './interruption.js';
 
@@ -21,6 +21,8 @@ export interface Terminal {
    */
   readonly confirm: (preview: () => string | undefined | Promise<string | undefined>) => Promise<void>;
   readonly input: Readable & { readonly isTTY?: boolean };
+  /** Where questions are written. Default: standard error. */
+  readonly prompts?: Writable | undefined;
   /** Aborts when the command is cancelled. */
   readonly stop: AbortSignal;
 }
@@ -30,7 +32,7 @@ export interface TerminalFlags {
   readonly yes?: boolean | undefined;
 }
 
-export interface TerminalStreams extends Pick<Terminal, 'input' | 'stop'> {
+export interface TerminalStreams extends Pick<Terminal, 'input' | 'prompts' | 'stop'> {
   readonly writeOutput: (line: string) => unknown;
   readonly writeError: (line: string) => unknown;
   readonly isOutputTerminal: boolean;
@@ -40,7 +42,7 @@ export interface TerminalStreams extends Pick<Terminal, 'input' | 'stop'> {
 export const escapeLineBreaks = (text: string): string => text.replace(/\r?\n/g, '\\n');
 
 export function createTerminal({ json = false, yes = false }: TerminalFlags, streams: TerminalStreams): Terminal {
-  const { writeOutput, writeError, isOutputTerminal, input, stop } = streams;
+  const { writeOutput, writeError, isOutputTerminal, input, prompts, stop } = streams;
   const print = json ? writeError : writeOutput;
   const asks = !yes && isOutputTerminal && input.isTTY === true;
   return {
@@ -56,10 +58,11 @@ export function createTerminal({ json = false, yes = false }: TerminalFlags, str
       const loss = asks ? await preview() : undefined;
       if (loss === undefined) return;
       print(loss);
-      if (!/^y(es)?$/i.test((await prompt('Continue? [y/N] ', input, stop)).trim()))
+      if (!/^y(es)?$/i.test((await prompt('Continue? [y/N] ', input, stop, prompts)).trim()))
         throw new RuntimeError('DECLINED', `not confirmed; ${NOTHING_CHANGED}`);
     },
     input,
+    prompts,
     stop,
   };
 }

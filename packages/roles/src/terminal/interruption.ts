@@ -1,7 +1,7 @@
 // Ends a wait or a prompt on Ctrl-C or SIGTERM.
 
 import { createInterface } from 'node:readline';
-import type { Readable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import { RuntimeError } from '@robustmq/node-runtime';
 
 export const NOTHING_CHANGED = 'nothing was changed';
@@ -31,8 +31,13 @@ export async function unlessInterrupted<Result>(
 }
 
 /** Asks a question on the terminal. The answer is empty at the end of the input. Errors: INTERRUPTED. */
-export async function prompt(question: string, input: Readable, stop: AbortSignal): Promise<string> {
-  const lines = createInterface({ input, output: process.stderr });
+export async function prompt(
+  question: string,
+  input: Readable,
+  stop: AbortSignal,
+  output: Writable = process.stderr,
+): Promise<string> {
+  const lines = createInterface({ input, output });
   const answer = () =>
     new Promise<string>((resolve, reject) => {
       lines.on('SIGINT', () => reject(interrupted(NOTHING_CHANGED))); // a terminal in raw mode sends no signal
