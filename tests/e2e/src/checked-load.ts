@@ -30,6 +30,11 @@ export interface LoadOptions {
    * interval are sent together, because a replicated append costs about as much for one message as for a window.
    */
   readonly pauseMs?: number;
+  /**
+   * Slow acknowledgements lengthen the interval up to this limit, so that the load yields to servers that are short of
+   * CPU time, and still has messages in flight for a fifth of the time. Default: `pauseMs`.
+   */
+  readonly maxPauseMs?: number;
   /** Messages in flight per publisher. Default: 24. */
   readonly window?: number;
   /** In seconds. A client fails over after 1.5 times this interval without traffic. */
@@ -37,9 +42,10 @@ export interface LoadOptions {
 }
 
 /** Leaves the CPU to the servers while they start, elect leaders and replicate. Wait for it with `allGoOn()`. */
-export const LIGHT: LoadOptions = { pauseMs: 500, window: 6 };
+export const LIGHT: LoadOptions = { pauseMs: 500, maxPauseMs: 2_000, window: 6 };
 
 const TOPICS_PER_PUBLISHER = 3;
+const PAUSE_PER_LATENCY = 4;
 
 interface PublisherPlan {
   readonly id: string;
@@ -47,6 +53,7 @@ interface PublisherPlan {
   /** Without the last level. */
   readonly topic: string;
   readonly pauseMs: number;
+  readonly maxPauseMs: number;
   readonly window: number;
 }
 
@@ -87,17 +94,19 @@ class Publisher {
     while (this.#state === 'running') {
       const sequence = this.#sequence++;
       const payload = `${id}:${sequence}`;
+      const sentMs = performance.now();
       const outcome = await this.#client
         .publishAsync(`${topic}/${sequence % TOPICS_PER_PUBLISHER}`, payload, { qos })
         .then(() => 'acknowledged', outcomeOf);
       if (outcome === 'acknowledged') this.acknowledged.push(payload);
       else if (outcome === 'refused') this.refused++;
-      if (pauseMs > 0) await this.#nextInterval();
+      if (pauseMs > 0) await this.#nextInterval(performance.now() - sentMs);
     }
   }
 
-  #nextInterval(): Promise<unknown> {
-    this.#interval ??= pause(this.#plan.pauseMs).then(() => {
+  #nextInterval(latencyMs: number): Promise<unknown> {
+    const { pauseMs, maxPauseMs } = this.#plan;
+    this.#interval ??= pause(Math.min(Math.max(pauseMs, PAUSE_PER_LATENCY * latencyMs), maxPauseMs)).then(() => {
       this.#interval = undefined;
     });
     return this.#interval;
@@ -147,13 +156,13 @@ export class CheckedLoad implements AsyncDisposable {
   /** `addresses` has the host:port of each server. Every server gets some of the initial connections. */
   static async start(addresses: readonly string[], seed: number, options: LoadOptions = {}): Promise<CheckedLoad> {
     const load = new CheckedLoad(addresses, seed, options);
-    const { pauseMs = 0, window = 24 } = options;
+    const { pauseMs = 0, maxPauseMs = pauseMs, window = 24 } = options;
     try {
       for (const qos of [1, 2] as const)
         load.#subscribers.push(await subscribe(await load.#connect(`sub-${qos}`), `load/${seed}/#`, qos));
       for (const [i, qos] of ([1, 2, 1, 2] as const).entries()) {
         const id = `p${i}q${qos}`;
-        const plan = { id, qos, topic: `load/${seed}/${id}`, pauseMs, window };
+        const plan = { id, qos, topic: `load/${seed}/${id}`, pauseMs, maxPauseMs, window };
         load.#publishers.push(new Publisher(await load.#connect(`pub${i}-q${qos}`), plan));
       }
     } catch (error) {

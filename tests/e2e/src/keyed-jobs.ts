@@ -1,5 +1,6 @@
 // A continuous load of keyed jobs for remote workers, which checks that none is lost or out of order.
 
+import { setTimeout } from 'node:timers/promises';
 import { connect } from '../../../packages/mqtt-broker/src/client/index.js';
 import { cleanups } from './clients.js';
 import { eventually, until } from './eventually.js';
@@ -7,10 +8,14 @@ import { eventually, until } from './eventually.js';
 export const KEYED_QUEUE = 'queues.billing = { filter = "orders/#", strategy = "hash_topic" }\n';
 const KEYS = ['orders/a', 'orders/b', 'orders/c', 'orders/d'];
 const JOBS_PER_ROUND = 3;
+/** Without a pause between rounds, the jobs take the CPU time that a starting node needs. */
+const PAUSE_MS = 1_000;
 
 export interface KeyedJobs {
   /** Resolves when jobs that are published from now on have finished. */
   untilProgress(): Promise<void>;
+  /** Runs jobs without a pause from before `action` until it ends, so that a node that it stops has jobs in flight. */
+  during(action: () => Promise<void>): Promise<void>;
   /** Returns the jobs that ran before their key's previous job. Rejects if a job was lost. */
   end(): Promise<string[]>;
 }
@@ -34,7 +39,7 @@ export async function startKeyedJobs(urls: readonly string[]): Promise<KeyedJobs
   }
 
   const producer = await open(0);
-  let [published, rounds, isEnding] = [0, 0, false];
+  let [published, rounds, isPaced, isEnding] = [0, 0, true, false];
   const produce = async (): Promise<void> => {
     for (; !isEnding; rounds++) {
       for (let i = 0; i < JOBS_PER_ROUND; i++) {
@@ -44,14 +49,22 @@ export async function startKeyedJobs(urls: readonly string[]): Promise<KeyedJobs
         await Promise.all(KEYS.map(publish));
       }
       await until(() => KEYS.every((key) => highest.get(key) === published));
+      if (isPaced) await setTimeout(PAUSE_MS);
     }
   };
   const producing = produce();
-  producing.catch(() => {}); // both methods report it
+  producing.catch(() => {}); // each method reports it
+  const untilProgress = async (): Promise<void> => {
+    const before = rounds;
+    await Promise.race([producing, until(() => rounds > before + 1)]);
+  };
   return {
-    async untilProgress() {
-      const before = rounds;
-      await Promise.race([producing, until(() => rounds > before + 1)]);
+    untilProgress,
+    async during(action) {
+      isPaced = false;
+      await untilProgress();
+      await action();
+      isPaced = true;
     },
     async end() {
       isEnding = true;

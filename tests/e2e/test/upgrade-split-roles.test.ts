@@ -123,7 +123,10 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
     for (const [step, version] of Object.entries({ upgrade: {}, downgrade: { launcher } })) {
       const expectBacklog = await leaveBacklog(`mail-${step}`, `bills-${step}`);
       for (const nodes of MACHINES) {
-        for (const node of nodes) expect(await cluster.end(node, 'SIGTERM')).toBe(0);
+        const stop = async () => {
+          for (const node of nodes) expect(await cluster.end(node, 'SIGTERM')).toBe(0);
+        };
+        await (jobs ? jobs.during(stop) : stop());
         await Promise.all(nodes.map((node) => start(node, version)));
         for (const node of nodes) await untilUpdated(cluster.http.get(node) ?? '', journals());
         await load.allGoOn();
