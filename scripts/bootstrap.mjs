@@ -2,11 +2,10 @@
 // The entry point of `npm start`, `npm test`, `npm run test:all|example|package|release` and the launchers in bin/. It
 // installs the pinned pnpm and the locked dependencies, builds, and runs the task. It needs no installed package.
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { constants, setPriority } from 'node:os';
-import { basename, join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { installDependencies, invocation, root, run } from './run.mjs';
+import { STAGES } from './stages.mjs';
 
 const [task, ...rest] = process.argv.slice(2);
 
@@ -14,19 +13,8 @@ const [task, ...rest] = process.argv.slice(2);
 const START_LOCK = 'node_modules/.start-lock.yaml';
 
 const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
-/** Selects the test packages that are not in the pool of scripts/jest.mjs. */
-const OF_SERVERS = ['--filter=./tests/*', '--filter=!./tests/dashboard'];
-/** Listed at the end of a test run, because a failed build or type check is not among the test results. */
-const failedCommands = [];
-/** The parts of the long tests. `test-part NAME` runs one. `servers` and `simulation` need `build` first. */
-const LONG_PARTS = {
-  build: prepareLong,
-  servers: () => testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']),
-  packages: () => testPool('long'),
-  simulation: () => testEach('long', ['--filter=@robustmq/simulation'], constants.priority.PRIORITY_LOW),
-  'planted-faults': () =>
-    runProgram('pnpm', ['--filter=@robustmq/simulation', 'test:planted'], { env: { TESTED_PART: 'planted' } }),
-};
+/** The stages that `npm run test:all` leaves out: they need Java or other versions of Node, or test the simulators. */
+const SEPARATE_STAGES = ['kafka', 'node-versions', 'planted-faults'];
 
 requireNode();
 if (task === 'start') {
@@ -41,28 +29,24 @@ if (task === 'start') {
   installAll();
 } else if (task === 'example') {
   runExample(rest[0]);
-} else if (task === 'test-part') {
-  if (!Object.hasOwn(LONG_PARTS, rest[0]))
-    fail(64, `usage: bootstrap.mjs test-part ${Object.keys(LONG_PARTS).join('|')}`);
-  installAll();
-  await LONG_PARTS[rest[0]]();
-  if (failedCommands.length > 0) fail(1, `failed: ${failedCommands.join('; ')}`);
 } else if (task === 'test-kafka') {
   installAll();
   buildServer('robust-server');
   run(process.execPath, [join(root, 'scripts/jest.mjs'), ...rest], join(root, 'tests/kafka'));
+} else if (task === 'test-all') {
+  runScript('test', [...Object.keys(STAGES).filter((stage) => !SEPARATE_STAGES.includes(stage)), ...rest]);
+} else if (task === 'test' || task === 'package' || task === 'release') {
+  runScript(task, rest);
 } else {
+  fail(
+    64,
+    `usage: bootstrap.mjs start|build|install|example|test|test-all|test-kafka|package|release, not "${task ?? ''}"`,
+  );
+}
+
+function runScript(name, args) {
   installAll();
-  if (task === 'test') await runTests('short', [testShort]);
-  else if (task === 'test-long') await runTests('all', [testLong]);
-  else if (task === 'test-all') await runTests('all', [testShort, testLong]);
-  else if (task === 'package' || task === 'release')
-    run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
-  else
-    fail(
-      64,
-      `usage: bootstrap.mjs start|build|install|example|test|test-long|test-all|test-part|test-kafka|package|release, not "${task ?? ''}"`,
-    );
+  run(process.execPath, [join(root, `scripts/${name}.mjs`), ...args], process.cwd());
 }
 
 function requireNode() {
@@ -148,74 +132,6 @@ function isOlderThanSources(built) {
   return [...sources, 'pnpm-lock.yaml', 'patches', 'scripts', 'packaging/debian'].some((path) =>
     isNewer(join(root, path)),
   );
-}
-
-async function runTests(summary, parts) {
-  for (const part of parts) await part(rest);
-  for (const command of failedCommands) console.log(`failed: ${command}`);
-  run(process.execPath, [join(root, 'scripts/summary.mjs'), summary]);
-  process.exit(failedCommands.length > 0 ? 1 : 0);
-}
-
-/** Arguments go to Turborepo, which then runs each selected package separately. */
-async function testShort(args) {
-  await removeResults('short');
-  if (args.length > 0) return testEach('short', args);
-  await testPool('short');
-  await testEach('short', OF_SERVERS);
-}
-
-/**
- * Most long tests wait for servers and disks. The simulations and the type check need only CPU time and have no
- * deadlines, so they run beside those tests at the lowest priority.
- */
-async function testLong(args) {
-  await prepareLong();
-  const priority = constants.priority.PRIORITY_LOW;
-  const background = [runProgram('pnpm', ['typecheck'], { priority })];
-  if (args.length > 0) {
-    await testEach('long', args);
-  } else {
-    background.push(LONG_PARTS.simulation());
-    await LONG_PARTS.servers();
-    await LONG_PARTS.packages();
-  }
-  await Promise.all(background);
-}
-
-async function prepareLong() {
-  await removeResults('long');
-  await turbo(['build', '--concurrency=2']);
-  await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')], { isOptional: true });
-}
-
-/** Results of an earlier run would be counted twice. */
-async function removeResults(part) {
-  const { resultFiles } = await import('./long-tests.mjs');
-  for (const path of resultFiles(part)) rmSync(path);
-}
-
-function testPool(part) {
-  return runProgram(process.execPath, [join(root, 'scripts/jest.mjs')], { env: { TESTED_PART: part } });
-}
-
-/** One package's tests at a time: Jest already uses all cores, and tests that share them starve each other. */
-function testEach(part, args, priority) {
-  return turbo(['test', '--concurrency=1', '--continue', ...args], { env: { TESTED_PART: part }, priority });
-}
-
-function turbo(args, options) {
-  return runProgram('turbo', ['run', ...args, '--output-logs=new-only'], options);
-}
-
-async function runProgram(program, args, { env, priority, isOptional } = {}) {
-  const child = spawn(
-    ...invocation(program, args, { env: { ...env, TURBO_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' } }),
-  );
-  await once(child, 'spawn');
-  if (priority !== undefined) setPriority(child.pid, priority);
-  const [status] = await once(child, 'exit');
-  if (status !== 0 && !isOptional) failedCommands.push([basename(program), ...args].join(' '));
 }
 
 function read(path) {

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Stryker } from '@stryker-mutator/core';
 import preset from '../jest.preset.mjs';
-import { longTestsIn } from './long-tests.mjs';
+import { testsOf } from './stages.mjs';
 import { ESM_FLAGS } from './test-global-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -34,7 +34,7 @@ const path = inside.join('/');
 const sources = statSync(target).isDirectory() ? [`${path}/**/*.ts`, '!**/*.test.ts', '!src/gen/**'] : [path + lines];
 const tests = values.tests
   ? { testMatch: null, testRegex: values.tests.map((part) => `^(?=.*${part}).*\\.test\\.ts$`) }
-  : { testPathIgnorePatterns: longTestsIn(folder).map((long) => `/${long}$`) };
+  : { testMatch: testsOf('short').batched.map((short) => `**/${short}`) };
 const output = join(root, 'node_modules/.cache/mutation');
 
 process.chdir(join(root, folder));

@@ -9,7 +9,7 @@ export const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf
 
 /** Returns the arguments of spawn(), with the development dependencies on the PATH. */
 export function invocation(command, args, options) {
-  const PATH = join(root, 'node_modules/.bin') + delimiter + process.env.PATH;
+  const PATH = join(root, 'node_modules/.bin') + delimiter + (options.env?.PATH ?? process.env.PATH);
   const env = { ...process.env, ...options.env, PATH };
   const all = { cwd: root, stdio: ['ignore', 'inherit', 'inherit'], ...options, env };
   if (process.platform !== 'win32' || command === process.execPath) return [command, args, all];

@@ -18,7 +18,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stages: [checks, short, servers, packages, simulation, kafka node-versions]
+        stages:
+          [
+            checks,
+            short,
+            guarantees,
+            upgrades,
+            clusters,
+            servers,
+            distribution,
+            packages,
+            simulation,
+            kafka node-versions,
+          ]
     runs-on: ubuntu-24.04
     container:
       image: node:20-bookworm # .ci/run installs Debian packages as root, and the newer versions of Node

@@ -1,12 +1,12 @@
 // A standalone broker is a cluster of one, so the tests of a single broker must also pass beside two idle peers
-// (test/peers). `npm run test:all` runs them a second time that way; by hand:
+// (test/peers). The stage `packages` runs them a second time that way; by hand:
 //
 //   node ../../scripts/jest.mjs --config jest.peers.config.mjs wills
 //
 // A test or a group opts out with `[alone: the reason]` in its name, a file with a comment line of that form.
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import preset from '../../jest.preset.mjs';
+import pool from '../../scripts/jest.pool.config.mjs';
 
 const USES_FIXTURE = /\b(TestBroker\.start|useEngine|new EngineFixture)\(/;
 const OPTS_OUT = /^\/\/ \[alone: .+\]$/m;
@@ -38,8 +38,7 @@ export const paths = ['src', 'test']
 process.env.BESIDE_PEERS = 'yes';
 
 export default {
-  ...preset,
-  maxWorkers: 3,
+  ...pool,
   displayName: 'beside peers',
   testMatch: paths.map((path) => `<rootDir>/${path}`),
   testNamePattern: '^(?!.*\\[alone: )',

@@ -5,7 +5,7 @@
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
 // began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues, NAME-jobs,
 // NAME-settings and NAME-in-flight have the state of the corresponding src/past-*.ts, and NAME-joined ran with a join
-// list. test/data-directories.test.ts opens them.
+// list. test/data-directories.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
 import preset from '../../jest.preset.mjs';
 
-// `npm run test:all` gives the simulations only the CPU time that other tests leave, so their timeout spans that run.
+// A stage gives the simulations only the CPU time that other tests leave, so their timeout spans that run.
 export default { ...preset, testTimeout: 60 * 60_000 };

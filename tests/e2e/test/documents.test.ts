@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { itWith } from '../src/it-with.js';
 import { blocksIn, commandsIn, pagesIn } from '../src/manual.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
 
@@ -87,16 +88,15 @@ it('JSON examples are valid', () => {
   expect(inLanguage('json').map(({ text }) => typeof JSON.parse(text))).not.toContain('string');
 });
 
-it('HAProxy starts even if the name of a node does not resolve', () => {
-  const page = blocks.find(({ text }) => text.includes('option httpchk'))?.text ?? '';
-  expect(page).toContain('node3.example.net');
-  if (spawnSync('haproxy', ['-v']).error !== undefined) {
-    process.stderr.write('skipped: a check of the section for HAProxy, which is not installed\n');
-    return;
-  }
-  const file = join(scratch, 'haproxy.cfg');
-  const timeouts = 'defaults\n  timeout connect 5s\n  timeout client 50s\n  timeout server 50s\n\n';
-  writeFileSync(file, timeouts + page.replaceAll('example.net', 'example.invalid'));
-  const { status, stdout, stderr } = spawnSync('haproxy', ['-c', '-f', file], { encoding: 'utf8' });
-  expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: expect.stringContaining('is valid') });
-});
+itWith('haproxy', 'a check of the section for HAProxy')(
+  'HAProxy starts even if the name of a node does not resolve',
+  () => {
+    const page = blocks.find(({ text }) => text.includes('option httpchk'))?.text ?? '';
+    expect(page).toContain('node3.example.net');
+    const file = join(scratch, 'haproxy.cfg');
+    const timeouts = 'defaults\n  timeout connect 5s\n  timeout client 50s\n  timeout server 50s\n\n';
+    writeFileSync(file, timeouts + page.replaceAll('example.net', 'example.invalid'));
+    const { status, stdout, stderr } = spawnSync('haproxy', ['-c', '-f', file], { encoding: 'utf8' });
+    expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: expect.stringContaining('is valid') });
+  },
+);

@@ -59,7 +59,6 @@ const NOT_TYPED = {
   'npm test': 'it runs the tests',
   'npm run test:all': 'it runs this file',
   'TEST_COSTS=': 'it runs the tests',
-  'npx pnpm verify': 'it runs this file',
   'npx pnpm fix': 'it would change the sources',
   'npx pnpm mutate': 'it would change the sources, and takes minutes',
   'cd packages/wal': 'every test is run this way',

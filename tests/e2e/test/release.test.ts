@@ -86,12 +86,14 @@ it.each([
   ['true', 'counts keys [alone: peers add keys]', 0],
   ['', 'PostgreSQL as a target inserts a row', 0],
 ])('with REQUIRE_ALL_TESTS=%j, skipping "%s" exits with %i', (REQUIRE_ALL_TESTS, fullName, status) => {
-  cpSync(join(repositoryRoot, 'scripts'), join(copy, 'scripts'), { recursive: true });
-  for (const folder of ['packages', 'apps', 'tools']) mkdirSync(join(copy, folder), { recursive: true });
   const testResults = [{ name: 'a.test.ts', assertionResults: [{ status: 'pending', fullName }] }];
   const counts = { numPassedTests: 1, numFailedTests: 0, numRuntimeErrorTestSuites: 0, numPendingTests: 1 };
-  writeFileSync(join(copy, '.test-results.json'), JSON.stringify({ ...counts, testResults }));
-  const summary = spawnSync(process.execPath, ['scripts/summary.mjs'], { cwd: copy, env: { REQUIRE_ALL_TESTS } });
+  const results = join(copy, 'results.json');
+  writeFileSync(results, JSON.stringify({ ...counts, testResults }));
+  const summary = spawnSync(process.execPath, ['scripts/summary.mjs', results], {
+    cwd: repositoryRoot,
+    env: { REQUIRE_ALL_TESTS },
+  });
   expect([summary.status, String(summary.stderr)]).toEqual([status, '']);
 });
 

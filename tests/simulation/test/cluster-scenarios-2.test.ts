@@ -1,3 +1,3 @@
-import { testScenarios } from './cluster-scenarios.js';
+import { otherScenarios, testScenarios } from './cluster-scenarios.js';
 
-testScenarios({ half: 1 });
+testScenarios(otherScenarios({ half: 1 }));

@@ -5,15 +5,20 @@ import { builtReleases } from '../src/releases.mjs';
 import type { ClusterJob } from '../src/simulator.mjs';
 import { failuresOf, folder, sharedSimulator } from './run-simulation.js';
 
-/** Defines the tests of every second scenario. Each half has a test file, so that they run on two cores. */
-export function testScenarios({ half }: { readonly half: 0 | 1 }): void {
+export const CRASH_SCENARIOS = ['power-cut-of-the-writer', 'lost-quorum-copy', 'two-nodes-die', 'short-pause'];
+
+/** Returns every second of the other scenarios. Each half has a test file, so that they run on two cores. */
+export const otherScenarios = ({ half }: { readonly half: 0 | 1 }): string[] =>
+  Object.keys(SCENARIOS).filter((name, index) => !CRASH_SCENARIOS.includes(name) && index % 2 === half);
+
+export function testScenarios(names: readonly string[]): void {
   const simulate = sharedSimulator<ClusterReport>('cluster');
   let cluster: ClusterJob;
   beforeAll(async () => {
     cluster = await builtReleases(folder, { rebuilds: false }); // other tests run the built server meanwhile
   });
 
-  it.each(Object.keys(SCENARIOS).filter((_, index) => index % 2 === half))('the scenario %s', async (scenario) => {
+  it.each(names)('the scenario %s', async (scenario) => {
     expect(failuresOf(await simulate({ cluster: { ...cluster, scenario } }))).toEqual([]);
   });
 }
