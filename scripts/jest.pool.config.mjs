@@ -3,7 +3,6 @@ import preset from '../jest.preset.mjs';
 
 export default {
   ...preset,
-  maxWorkers: 3,
   // Jest does not free all the memory of a test file. Before Node 24, each file also leaves an AsyncLocalStorage that
   // slows down every later promise of its worker, so workers are replaced sooner.
   workerIdleMemoryLimit: Number.parseInt(process.versions.node, 10) < 24 ? '500MB' : '1500MB',

@@ -11,10 +11,13 @@ import { root } from './run.mjs';
  * - `files` start in this order. List the longest first, so that no worker is still busy with one at the end.
  * - `batched` files take only seconds, so several of them share their loaded modules.
  * - `programs` is the set that .ci/install must install. Without it, the stage needs only Node.
+ * - `workers` is 2 by default, because a third cluster starves the others. Tests without servers leave time for three.
+ * - `config` replaces jest.pool.config.mjs.
  */
 export const STAGES = {
   checks: {},
   short: {
+    workers: 3,
     files: {
       'tests/acceptance': ['test/rejected-clients'],
       'tests/e2e': ['test/dashboard', 'test/signals'],
@@ -195,6 +198,7 @@ export const STAGES = {
     },
   },
   packages: {
+    workers: 3,
     programs: 'all',
     files: {
       'tests/dashboard': ['test/pages'],
@@ -339,6 +343,7 @@ export const STAGES = {
     },
   },
   kafka: {
+    config: 'tests/kafka/jest.config.mjs',
     programs: 'all',
     files: { 'tests/kafka': ['test/differential', 'test/bridge', 'test/failover', 'test/clients'] },
   },

@@ -124,15 +124,21 @@ async function build() {
 
 async function runShort() {
   if (needsBuild('short') && !(await turboBuild(SERVERS.map((app) => `--filter=@robustmq/${app}`)))) return false;
-  return runJest('short', testsOf('short'), { node: process.execPath, filesPerBatch: 30, labelOf: packageOf });
+  return runJest('short', testsOf('short'), {
+    node: process.execPath,
+    workers: STAGES.short.workers,
+    filesPerBatch: 30,
+    labelOf: packageOf,
+  });
 }
 
 async function runLong(stage) {
+  const { workers, config } = STAGES[stage];
   const { files, batched } = testsOf(stage);
   const simulations = files.filter((path) => packageOf(path) === 'tests/simulation');
   const others = files.filter((path) => !simulations.includes(path));
   const passes = await Promise.all([
-    runJest(stage, { files: others, batched }, stage === 'kafka' ? { config: 'tests/kafka/jest.config.mjs' } : {}),
+    runJest(stage, { files: others, batched }, { workers, config }),
     runJest(
       `${stage}-simulated`,
       { files: simulations },
@@ -147,7 +153,7 @@ async function runBesidePeers() {
   const { paths } = await import(pathToFileURL(join(root, PEERS_CONFIG)).href);
   delete process.env.BESIDE_PEERS; // the configuration sets it for the process that loads it
   const batched = paths.map((path) => `${packageOf(PEERS_CONFIG)}/${path}`);
-  return runJest('peers', { batched }, { config: PEERS_CONFIG, filesPerBatch: 15 });
+  return runJest('peers', { batched }, { config: PEERS_CONFIG, workers: STAGES.packages.workers, filesPerBatch: 15 });
 }
 
 /** This transport uses internals of Node. `short` covers the default version. */
@@ -173,6 +179,7 @@ async function runJest(name, { files = [], batched = [] }, options) {
     node = fastestNode(),
     filesPerBatch = 8,
     labelOf = String,
+    workers,
     isBackground,
   } = options;
   const directory = `.test-runs/${name}`;
@@ -185,6 +192,7 @@ async function runJest(name, { files = [], batched = [] }, options) {
   if (Object.keys(labels).length === 0) return true;
   const overrides = {
     rootDir: root,
+    maxWorkers: workers,
     roots: ['packages', 'apps', 'tools', 'tests', directory].map((folder) => `<rootDir>/${folder}`),
     testMatch: Object.keys(labels).map((path) => `<rootDir>/${path}`),
     reporters: [['<rootDir>/scripts/test-reporter.mjs', { labels }]],
