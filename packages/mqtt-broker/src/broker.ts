@@ -81,6 +81,7 @@ import type { Listener, OpenListener, OpenListenerDeps } from './transport/liste
 import type { ResolvedListener } from './transport/listener-options.js';
 import { SharedPortDetector } from './transport/shared-port-detector.js';
 import { StreamTransport } from './transport/stream-transport.js';
+import { ThrottleReporter } from './transport/throttle-reporter.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';
 import type { Retention } from './uptime/retention-settings.js';
 import { WorkerHost } from './workers/worker-host.js';
@@ -186,6 +187,7 @@ export class Broker implements AsyncDisposable {
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSocketLimiter;
   readonly #allowance: LoginAllowance;
+  readonly #throttling: ThrottleReporter;
   readonly #willsUntilMs: BrokerDeps['willsUntilMs'];
   readonly #sharedPorts: SharedPortDetector;
   readonly #openListener: OpenListener;
@@ -237,6 +239,7 @@ export class Broker implements AsyncDisposable {
       deps.socketCapacity,
     );
     this.#allowance = new LoginAllowance(connectionDeps.loginPacer.request);
+    this.#throttling = new ThrottleReporter(logger);
     this.#willsUntilMs = deps.willsUntilMs;
     this.#connectionDeps = connectionDeps;
     excludeOnChange(this.#connections, this.#readers, connectionDeps, (clientId, cause) =>
@@ -247,6 +250,7 @@ export class Broker implements AsyncDisposable {
       mayShare: (client, topicFilter) => this.#access.acl.mayShare(client, topicFilter),
       isClosed: () => this.#state === 'closing' || this.#state === 'closed',
       open: this.#readers,
+      throttling: this.#throttling,
     });
     engine.admin.shareGroups.enforceConsumers(() => void this.recheckPermissions());
     this.workerHost = new WorkerHost(engine.admin.shareGroups, engine.workerRegistry);
@@ -265,7 +269,7 @@ export class Broker implements AsyncDisposable {
     registerClusterMetrics(metrics, () => engine.clusterNumbers);
     registerBrokerMetrics(metrics, numbers);
     registerShareGroupMetrics(metrics, engine.admin.shareGroups);
-    registerListenerMetrics(metrics, this.#loads);
+    registerListenerMetrics(metrics, this.#loads, this.#throttling);
     registerQuotaMetrics(metrics, deps.quotas);
     const { sysIntervalMs: intervalMs } = options;
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
@@ -949,6 +953,7 @@ export class Broker implements AsyncDisposable {
       connectTimeoutMs: limits.connectTimeoutMs,
       sockets: this.#sockets,
       allowance: this.#allowance,
+      onThrottle: this.#throttling.forListener(load.name),
       requestCredits: this.#connectionDeps.loginPacer.request,
       backpressure: this.#access.backpressure,
       limitReporter,

@@ -17,6 +17,7 @@ import { ProtocolChecks } from './limits/protocol-checks.js';
 import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
 import { registerShareGroupMetrics } from './share-group-metrics.js';
+import { ThrottleReporter } from './transport/throttle-reporter.js';
 
 describe('The metrics of the broker', () => {
   it('match the reference exactly', async () => {
@@ -44,7 +45,7 @@ describe('The metrics of the broker', () => {
         throw new RangeError('nothing is read before somebody scrapes');
       },
     });
-    registerListenerMetrics(registry, []);
+    registerListenerMetrics(registry, [], new ThrottleReporter(nullLogger));
     registerQuotaMetrics(registry, { counts: () => [] } as never);
     registerClusterMetrics(registry, () => undefined);
     registerProcessMetrics(registry, () => []);

@@ -6,6 +6,7 @@ import { LIMIT_NAMES } from './limits/limit-violation-reporter.js';
 import { PROTOCOL_CHECKS } from './limits/protocol-checks.js';
 import type { QuotaTable } from './limits/quota-table.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
+import type { ThrottleReporter } from './transport/throttle-reporter.js';
 
 const SILENCE_GAUGES = [
   ['silent', 'mqtt_silent_topics', 'Topics that have stopped. One node reports them for the whole cluster.'],
@@ -13,7 +14,19 @@ const SILENCE_GAUGES = [
   ['omitted', 'mqtt_watch_omitted_topics', 'Topics that are not watched because of the topic limit (estimate).'],
 ] as const;
 
-export function registerListenerMetrics(metrics: MetricsRegistry, loads: readonly ListenerLoad[]): void {
+export function registerListenerMetrics(
+  metrics: MetricsRegistry,
+  loads: readonly ListenerLoad[],
+  throttling: ThrottleReporter,
+): void {
+  metrics.gauge(
+    { name: 'mqtt_listener_throttled', help: '1 while a listener throttles new connections, by listener.' },
+    () =>
+      Array.from(throttling.throttledSockets, ([listener, sockets]) => ({
+        labels: { listener },
+        value: Number(sockets > 0),
+      })),
+  );
   metrics.gauge({ name: 'mqtt_listener_connections', help: 'Open connections, by listener.' }, () => {
     const counts = new Map<string, number>(); // unnamed listeners of one kind share a label
     for (const { name, open } of loads) counts.set(name, (counts.get(name) ?? 0) + open);

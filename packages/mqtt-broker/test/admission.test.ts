@@ -17,7 +17,10 @@ const connectOf = (name: string) => `\x10\x01${name}`;
 const PUBLISH = '\x30\x01x';
 const itOnLinux = process.platform === 'linux' ? it : it.skip;
 
-async function overloaded(options: { kind: 'tcp' | 'ws'; proxyProtocol?: readonly string[] }) {
+async function overloaded(
+  options: { kind: 'tcp' | 'ws'; proxyProtocol?: readonly string[] },
+  { reusePort = false } = {},
+) {
   const clock = new ManualClock();
   const grants: (() => void)[] = [];
   const allowance = new LoginAllowance((grant) => grants.push(grant));
@@ -26,6 +29,7 @@ async function overloaded(options: { kind: 'tcp' | 'ws'; proxyProtocol?: readonl
   const events = new EventEmitter();
   const received: string[] = [];
   const refusals: string[] = [];
+  const throttling: string[] = [];
   const listener = await openListener(resolveListener({ host: '127.0.0.1', port: 0, ...options }, 'listener'), {
     clock,
     logger: nullLogger,
@@ -33,6 +37,8 @@ async function overloaded(options: { kind: 'tcp' | 'ws'; proxyProtocol?: readonl
     packetBytes: { afterConnect: 100, beforeConnect: 100 },
     sockets,
     allowance,
+    reusePort,
+    onThrottle: (event) => throttling.push(event),
     refusals: { log: (_, why) => void refusals.push(why) },
     limitReporter: { report: () => {} },
     accept: (transport) =>
@@ -47,6 +53,7 @@ async function overloaded(options: { kind: 'tcp' | 'ws'; proxyProtocol?: readonl
     clock,
     sockets,
     refusals,
+    throttling,
     listener,
     grant: () => grants.shift()?.(),
     received: (count: number) => once(events, `received ${count}`).then(() => received),
@@ -83,24 +90,21 @@ describe.each([
     expect(await received).toEqual([...'cdba'].map(connectOf));
   });
 
-  itOnLinux(
-    'leaves new connections to the kernel while one waits, once a client has given up after a second',
-    async () => {
-      await using server = await overloaded(options);
-      const impatient = await server.arrive(connectOf('x'));
-      server.clock.advance(1000);
-      await impatient.end().whenClosed;
-      await server.arrive('');
-      for (const name of 'abc') await server.arrive(connectOf(name));
-      expect(server.sockets.size).toBe(2); // the idle one and the first
-      const received = server.received(3);
-      server.grant();
-      expect(await received).toEqual([...'abc'].map(connectOf));
-    },
-  );
+  itOnLinux('pauses a shared port while a socket waits, once a client has given up after a second', async () => {
+    await using server = await overloaded(options, { reusePort: true });
+    const impatient = await server.arrive(connectOf('x'));
+    server.clock.advance(1000);
+    await impatient.end().whenClosed;
+    await server.arrive('');
+    for (const name of 'abc') await server.arrive(connectOf(name));
+    expect(server.sockets.size).toBe(2); // the idle one and the first
+    const received = server.received(3);
+    server.grant();
+    expect(await received).toEqual([...'abc'].map(connectOf));
+  });
 
-  itOnLinux('throttles again in a later overload', async () => {
-    await using server = await overloaded(options);
+  itOnLinux.each([true, false])('throttles again later, and pauses only a shared port (%s)', async (reusePort) => {
+    await using server = await overloaded(options, { reusePort });
     for (let overload = 0; overload < 2; overload++) {
       server.clock.advance(RECOVERY_MS); // ends the first throttling
       const impatient = await server.arrive(connectOf('x'));
@@ -108,7 +112,8 @@ describe.each([
       await impatient.end().whenClosed;
     }
     for (const name of 'abc') await server.arrive(connectOf(name));
-    expect(server.sockets.size).toBe(1);
+    expect(server.sockets.size).toBe(reusePort ? 1 : 3);
+    expect(server.throttling).toEqual(['began', 'ended', 'began']);
   });
 
   it('spends no credit on silent sockets', async () => {

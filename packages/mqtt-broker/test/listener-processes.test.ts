@@ -17,6 +17,7 @@ import { FrameKind } from '../src/processes/ipc-frames.js';
 import { ListenerProcess } from '../src/processes/listener-process.js';
 import { ListenerProcesses } from '../src/processes/listener-processes.js';
 import { ProcessHandle } from '../src/processes/process-handle.js';
+import { ABANDONED_MAX } from '../src/transport/accept-throttle.js';
 import { type ListenerOptions, resolveListener } from '../src/transport/listener-options.js';
 import type { ClientTransport } from '../src/transport/transport.js';
 import { duplexPair } from './duplex-pair.js';
@@ -50,6 +51,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     packetBytes: { afterConnect: 100, beforeConnect: 100 },
     sockets: new OpenSocketLimiter(99, () => {}),
     requestCredits: (grant) => void grants.push(grant),
+    onThrottle: (event) => void events.emit('throttle', event),
     refusals: { log: () => {} },
     limitReporter: { report: () => {} },
     accept: (transport) => void events.emit('accepted', transport),
@@ -82,6 +84,20 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
 
 // Listener processes share their port, which only Linux supports.
 (process.platform === 'linux' ? describe : describe.skip)('A listener process', () => {
+  it('reports its throttling, which ends with its exit', async () => {
+    await using server = await listening();
+    for (let i = 0; i < CREDITS_MAX; i++) await server.client();
+    const began = once(server.events, 'throttle');
+    for (let i = 0; i < ABANDONED_MAX; i++)
+      connect(server.listener.port, '127.0.0.1')
+        .on('error', () => {})
+        .end('gone');
+    expect(await began).toEqual(['began']);
+    const ended = once(server.events, 'throttle');
+    server.kill();
+    expect(await ended).toEqual(['ended']);
+  });
+
   it('delivers to each client what the server wrote for it in one iteration', async () => {
     await using server = await listening();
     const clients = [await server.client(), await server.client()];

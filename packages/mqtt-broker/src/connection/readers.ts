@@ -9,6 +9,7 @@ import type { StreamReader } from '../streams/stream-reader.js';
 import type { Accept, Listener } from '../transport/listener-interface.js';
 import { type ListenerOptions, resolveListener } from '../transport/listener-options.js';
 import { openListener } from '../transport/open-listener.js';
+import type { ThrottleReporter } from '../transport/throttle-reporter.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { ClientReader, type ClientReaderDeps } from './client-reader.js';
 
@@ -36,7 +37,11 @@ interface ListenOptions {
   readonly accept: Accept;
 }
 
-export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Readers => ({
+interface ReadersDeps extends ClientReaderDeps {
+  readonly throttling: ThrottleReporter;
+}
+
+export const createReaders = (streams: StreamReader, deps: ReadersDeps): Readers => ({
   streams,
   open: (peer) => new ClientReader(peer, deps),
   readsAllOf: (one, other) => {
@@ -65,6 +70,7 @@ export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Re
       refusals: refusalLog(refusals, limitReporter),
       connectTimeoutMs: limits.connectTimeoutMs,
       sockets,
+      onThrottle: deps.throttling.forListener('kafka'),
       exclusive: true, // a Kafka client addresses a particular node
       limitReporter,
       packetBytes: { afterConnect: 0, beforeConnect: 0 }, // only for WebSocket

@@ -1,6 +1,7 @@
 // Control messages between the server and a listener process, sent as JSON in `control` frames.
 
 import type { LimitName } from '../limits/limit-violation-reporter.js';
+import type { ThrottleEvent } from '../transport/accept-throttle.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import type { Handshake } from '../transport/lockout-detector.js';
@@ -57,6 +58,7 @@ export type Report =
       readonly message: string;
     }
   | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake | ClientVerdict }
+  | { readonly what: 'throttle'; readonly listener: number; readonly event: ThrottleEvent }
   | { readonly what: 'limit'; readonly listener: number; readonly limit: LimitName; readonly who: object };
 
 /** The body of an `opened` frame, which announces a new connection. */

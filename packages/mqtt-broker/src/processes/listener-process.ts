@@ -154,6 +154,7 @@ export class ListenerProcess {
       logger: this.#logger({}),
       refusals: { log: (fields, message) => this.#report({ what: 'refused', listener, fields, message }) },
       onHandshake: (handshake) => this.#report({ what: 'handshake', listener, handshake }),
+      onThrottle: (event) => this.#report({ what: 'throttle', listener, event }),
       connectTimeoutMs,
       sockets,
       allowance: this.#allowance,

@@ -5,6 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { MqttError } from '../protocol/errors.js';
+import type { ThrottleEvent } from '../transport/accept-throttle.js';
 import type { OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import {
@@ -67,6 +68,8 @@ export class ProcessHandle {
   readonly #counted: CountedChannel;
   readonly #clients = new Map<number, IpcTransport>();
   readonly #listeners = new Map<number, SharedListener>();
+  /** The listeners that the process is throttling, which its exit ends. */
+  readonly #throttled = new Set<number>();
   /** Commands that await a response. */
   readonly #waiting = new Map<number, Waiting>();
   /** The callers of onceRead() that share the next command. */
@@ -238,9 +241,18 @@ export class ProcessHandle {
       case 'handshake':
         this.#listeners.get(report.listener)?.deps.lockout?.record(report.handshake);
         return;
+      case 'throttle':
+        this.#onThrottle(report.listener, report.event);
+        return;
       case 'limit':
         this.#listeners.get(report.listener)?.deps.limitReporter.report(report.limit, report.who);
     }
+  }
+
+  #onThrottle(listener: number, event: ThrottleEvent): void {
+    if (event === 'began') this.#throttled.add(listener);
+    else this.#throttled.delete(listener);
+    this.#listeners.get(listener)?.deps.onThrottle?.(event);
   }
 
   #settle(order: number): Waiting | undefined {
@@ -254,6 +266,7 @@ export class ProcessHandle {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
     this.#counted.link.destroy();
+    for (const listener of this.#throttled) this.#onThrottle(listener, 'ended');
     const clients = [...this.#clients.values()];
     this.lostClients = clients.length;
     this.#clients.clear();

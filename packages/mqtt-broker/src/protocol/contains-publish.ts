@@ -1,3 +1,5 @@
+import { TLS_HELLO } from './detect-protocol.js';
+
 /** Packet types, which are the high four bits of a packet's first byte. */
 const CONNECT = 1;
 const PUBLISH = 3;
@@ -10,7 +12,9 @@ const PACKETS_MAX = 16;
  * socket without waiting for CONNACK, and still expects its message to be published.
  */
 export function containsPublish(bytes: Buffer): boolean {
-  if ((bytes[0] ?? 0) >> 4 !== CONNECT) return false;
+  // The decoder can accept a CONNECT with flags, so the first byte alone does not rule out TLS.
+  const first = bytes[0] ?? 0;
+  if (first >> 4 !== CONNECT || ((first & 0x0f) === TLS_HELLO.flags && bytes[1] === TLS_HELLO.bytes)) return false;
   for (let at = 0, packets = 0; at < bytes.length && packets < PACKETS_MAX; packets++) {
     if (bytes.readUInt8(at++) >> 4 === PUBLISH) return true;
     // Skip the packet. Its remaining length is a variable byte integer.

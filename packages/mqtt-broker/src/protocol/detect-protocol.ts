@@ -21,3 +21,6 @@ export function foreignProtocolOf(
 
 /** The first byte of a TLS handshake. */
 export const TLS_HANDSHAKE = 0x16;
+
+/** The start of a TLS handshake (0x16 0x03) parses as a CONNECT with these flags and an impossibly short length. */
+export const TLS_HELLO = { flags: 6, bytes: 3 } as const;

@@ -4,7 +4,7 @@ import { decodeConnect } from './decode-connect.js';
 import { malformed, protocolError } from './decode-errors.js';
 import { decodePublish, type PublishContext } from './decode-publish.js';
 import { type DecodeContext, decodeSubscribe, decodeUnsubscribe } from './decode-subscribe.js';
-import { foreignProtocolOf } from './detect-protocol.js';
+import { foreignProtocolOf, TLS_HELLO } from './detect-protocol.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
 import type { PacketReader } from './packet-reader.js';
 import { PacketType, type ProtocolVersion, type ServerPacketHandler } from './packets.js';
@@ -223,8 +223,6 @@ export class FrameDecoder extends FrameReader {
   }
 }
 
-/** The start of a TLS handshake (0x16 0x03) parses as a CONNECT with these flags and an impossibly short length. */
-const TLS_HELLO = { flags: 6, bytes: 3 } as const;
 
 function wrongFlags(type: number, flags: number) {
   return malformed(`the flags of packet type ${type} are ${flags}`, 'MQTT-2.1.3-1');

@@ -1,8 +1,9 @@
-// Under lasting overload, a listener accepts only as many connections as the broker admits. The kernel ignores the
-// other SYN packets, as a firewall with a rate limit would, and the clients' TCP sends them again.
-//
-// Accepting and closing a socket is cheap, but not 10,000 times a second. A burst that the broker can serve in time is
+// Under lasting overload, a listener shortens its backlog. The kernel ignores the SYN packets that do not fit, as a
+// firewall with a rate limit would, and the clients' TCP sends them again. A burst that the broker can serve in time is
 // never throttled, because a retransmission takes a second or more.
+//
+// A single process accepts only between its other work, which paces it. A listener process has time to accept and close
+// 10,000 sockets a second, so on a shared port accept() also pauses while a socket waits.
 //
 // Node cannot read the length of the kernel's queue. But it accepts one socket per event-loop iteration, so a long run
 // of iterations that each accept one shows that sockets are waiting there. Runs are not counted on a port that several
@@ -20,6 +21,16 @@ export const RECOVERY_MS = 1000;
 /** This many clients that give up within RECOVERY_MS show an overload. They may have waited in the kernel's queue. */
 export const ABANDONED_MAX = 32;
 
+/** `unsupported`: there is an overload, but this process cannot throttle. It is reported once. */
+export type ThrottleEvent = 'began' | 'ended' | 'unsupported';
+export type OnThrottle = (event: ThrottleEvent) => void;
+
+interface AcceptThrottleOptions {
+  /** Whether other processes listen on the same port. Default: false. */
+  readonly isPortShared?: boolean;
+  readonly onThrottle?: OnThrottle | undefined;
+}
+
 /** `off`: not throttled. In the other two states the backlog is short, and `recovery` ends the throttling. */
 type State =
   | { readonly name: 'off' }
@@ -28,7 +39,9 @@ type State =
 
 export class AcceptThrottle {
   readonly #clock: Clock;
-  readonly #listeningSocket: () => ListeningSocket | undefined;
+  /** Undefined once throttling has proved unsupported. */
+  #listeningSocket: (() => ListeningSocket | undefined) | undefined;
+  readonly #onThrottle: OnThrottle | undefined;
   readonly #isPortShared: boolean;
   #state: State = { name: 'off' };
   /** The clients that have given up since the start of the current period. */
@@ -38,8 +51,9 @@ export class AcceptThrottle {
   /** `extended`: the run continues into the next event-loop iteration. `unwatched`: no check is scheduled. */
   #run: 'unwatched' | 'watched' | 'extended' = 'unwatched';
 
-  constructor(clock: Clock, listeningSocket: () => ListeningSocket | undefined, { isPortShared = false } = {}) {
-    this.#isPortShared = isPortShared;
+  constructor(clock: Clock, listeningSocket: () => ListeningSocket | undefined, options: AcceptThrottleOptions) {
+    this.#isPortShared = options.isPortShared ?? false;
+    this.#onThrottle = options.onThrottle;
     this.#clock = clock;
     this.#listeningSocket = listeningSocket;
   }
@@ -53,7 +67,8 @@ export class AcceptThrottle {
   onAccepted(): void {
     if (this.#isPortShared) return;
     this.#acceptedInRun++;
-    this.#extendRun();
+    if (this.#run === 'unwatched') this.#clock.setImmediate(this.#checkRun);
+    this.#run = 'extended';
     if (this.isBehind && this.#state.name === 'accepting') this.onOverload();
   }
 
@@ -71,16 +86,25 @@ export class AcceptThrottle {
       this.#accept(this.#state.socket);
       return;
     }
-    if (this.#state.name === 'paused') return;
+    if (this.#state.name === 'paused' || this.#listeningSocket === undefined) return;
     const socket = this.#listeningSocket();
-    if (socket === undefined) return;
+    if (socket === undefined) {
+      this.#listeningSocket = undefined;
+      this.#onThrottle?.('unsupported');
+      return;
+    }
     socket.setBacklog(THROTTLED_BACKLOG);
     this.#accept(socket);
+    this.#onThrottle?.('began');
   }
 
-  /** Called while a recent socket waits for admission. */
-  pause(): void {
+  /** Called while a recent socket waits for the broker. Prolongs the throttling, and pauses a shared port. */
+  onWaiting(): void {
     if (this.#state.name !== 'accepting') return;
+    if (!this.#isPortShared) {
+      this.onOverload();
+      return;
+    }
     const { socket, recovery } = this.#state;
     recovery.cancel();
     socket.pause();
@@ -89,8 +113,8 @@ export class AcceptThrottle {
 
   resume(): void {
     if (this.#state.name !== 'paused') return;
+    this.#state.socket.resume();
     this.#accept(this.#state.socket);
-    if (this.#acceptedInRun > 0) this.#extendRun();
   }
 
   /** Stops throttling. */
@@ -100,21 +124,16 @@ export class AcceptThrottle {
     this.#state.recovery.cancel();
     this.#state.socket.setBacklog(BACKLOG);
     this.#state = { name: 'off' };
+    this.#onThrottle?.('ended');
   }
 
   #accept(socket: ListeningSocket): void {
-    socket.resume();
     // A slow process may need longer than this to fall behind, so the throttling does not end during a run.
     const recovery = this.#clock.setTimer(RECOVERY_MS, () => {
       if (this.#run === 'unwatched') this.stop();
       else this.onOverload();
     });
     this.#state = { name: 'accepting', socket, recovery };
-  }
-
-  #extendRun(): void {
-    if (this.#run === 'unwatched') this.#clock.setImmediate(this.#checkRun);
-    this.#run = 'extended';
   }
 
   readonly #checkRun = (): void => {
@@ -124,6 +143,6 @@ export class AcceptThrottle {
       return;
     }
     this.#run = 'unwatched';
-    if (this.#state.name !== 'paused') this.#acceptedInRun = 0; // a paused listener learns nothing about the queue
+    this.#acceptedInRun = 0;
   };
 }

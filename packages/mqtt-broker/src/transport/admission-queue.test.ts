@@ -3,33 +3,44 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { LoginBackpressure } from '../limits/login-backpressure.js';
+import { CREDITS_MAX, LoginAllowance } from '../limits/login-pacer.js';
 import { ABANDONED_MAX, AcceptThrottle, BACKLOG, RECOVERY_MS, THROTTLED_BACKLOG } from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
-import { holdSocket } from './hold-socket.js';
+import { type HoldSocketDeps, holdSocket } from './hold-socket.js';
 
-function setUp(logins: 'congested' | 'clear') {
+function setUp(logins: 'congested' | 'clear' | 'no credits', { isPortShared = false } = {}) {
   const [clock, backpressure] = [new ManualClock(), new LoginBackpressure()];
   const [started, refusals]: [string[], string[]] = [[], []];
-  backpressure.report(clock, logins);
+  if (logins === 'congested') backpressure.report(clock, logins);
+  const grants: (() => void)[] = [];
+  const allowance = logins === 'no credits' ? new LoginAllowance((grant) => grants.push(grant)) : undefined;
+  for (let i = 0; i < CREDITS_MAX; i++) allowance?.take();
+  const events: string[] = [];
   const listening = { isPaused: false, backlog: BACKLOG };
-  const throttle = new AcceptThrottle(clock, () => ({
-    pause: () => Object.assign(listening, { isPaused: true }),
-    resume: () => Object.assign(listening, { isPaused: false }),
-    setBacklog: (backlog) => Object.assign(listening, { backlog }),
-  }));
+  const throttle = new AcceptThrottle(
+    clock,
+    () => ({
+      pause: () => Object.assign(listening, { isPaused: true }),
+      resume: () => Object.assign(listening, { isPaused: false }),
+      setBacklog: (backlog) => Object.assign(listening, { backlog }),
+    }),
+    { isPortShared, onThrottle: (event) => events.push(event) },
+  );
   const queue = new AdmissionQueue({
     throttle,
     clock,
     backpressure,
+    allowance,
     timeoutMs: 100,
     yieldAfterMs: 70,
     acceptingMsMax: 5,
     awaited: 'its TLS handshake',
   });
-  const arrive = (hello?: string) => {
+  const arrive = (hello?: string, protocol: HoldSocketDeps<unknown>['protocol'] = 'mqtt') => {
     const socket = new PassThrough();
     holdSocket(socket, {
       queue,
+      protocol,
       start: () => started.push(String(socket.read())),
       onRefused: (_, why) => refusals.push(why),
     });
@@ -37,7 +48,8 @@ function setUp(logins: 'congested' | 'clear') {
     return socket;
   };
   const clear = () => backpressure.report(clock, 'clear');
-  return { clock, queue, throttle, listening, started, refusals, arrive, clear };
+  const grant = () => grants.shift()?.();
+  return { backpressure, events, grant, clock, queue, throttle, listening, started, refusals, arrive, clear };
 }
 
 async function settle() {
@@ -116,8 +128,10 @@ it('starts a few handshakes under lasting backpressure, and bounds the wait of t
   expect(started.length + refusals.length).toBe(2020);
 });
 
-it('throttles accept() from when a client gives up after it has yielded, until no socket waits for a second', async () => {
-  const { arrive, listening, clock, clear } = setUp('congested');
+const PORTS = [{ isPortShared: false }, { isPortShared: true }];
+
+it.each(PORTS)('throttles from when a client gives up after it has yielded, until none waits: %j', async (port) => {
+  const { arrive, listening, clock, grant, events } = setUp('no credits', port);
   const idle = arrive();
   const early = arrive('early');
   const late = arrive('late');
@@ -131,8 +145,11 @@ it('throttles accept() from when a client gives up after it has yielded, until n
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
   late.end();
   await settle();
-  expect(listening).toEqual({ isPaused: true, backlog: THROTTLED_BACKLOG });
-  clear();
+  expect(listening).toEqual({ isPaused: port.isPortShared, backlog: THROTTLED_BACKLOG });
+  await clock.advance(RECOVERY_MS - 1);
+  arrive('prolongs the throttling');
+  await settle();
+  grant();
   await settle();
   await clock.advance(RECOVERY_MS - 1);
   arrive('served without a wait');
@@ -140,11 +157,58 @@ it('throttles accept() from when a client gives up after it has yielded, until n
   expect(listening).toEqual({ isPaused: false, backlog: THROTTLED_BACKLOG });
   await clock.advance(1);
   expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
-  expect(clock.pendingTimers).toBe(0);
+  expect([events, clock.pendingTimers]).toEqual([['began', 'ended'], 0]);
+});
+
+it.each(PORTS)('does not throttle for clients that give up while passwords are queued: %j', async (port) => {
+  const { arrive, clock, events } = setUp('congested', port);
+  const sockets = Array.from({ length: 2 * ABANDONED_MAX }, () => arrive('hello'));
+  await settle();
+  for (const socket of sockets.splice(ABANDONED_MAX)) socket.end();
+  await settle();
+  await clock.advance(80);
+  for (const socket of sockets) socket.end();
+  await settle();
+  expect(events).toEqual([]);
+});
+
+it.each(PORTS)('ends a throttling although sockets wait for passwords: %j', async (port) => {
+  const { arrive, clock, throttle, backpressure, listening, events } = setUp('no credits', port);
+  throttle.onOverload();
+  arrive('hello');
+  await settle();
+  backpressure.report(clock, 'congested');
+  for (let half = 0; half < 2; half++) {
+    arrive('hello');
+    await settle();
+    expect(listening.isPaused).toBe(false);
+    await clock.advance(RECOVERY_MS / 2);
+  }
+  expect(events).toEqual(['began', 'ended']);
+});
+
+it('throttles while passwords are queued if it cannot even keep up with accepting', async () => {
+  const { arrive, listening } = setUp('congested');
+  for (let i = 0; i < THROTTLED_BACKLOG + ABANDONED_MAX; i++) {
+    arrive('gone').end();
+    await nextTurn();
+  }
+  expect(listening).toEqual({ isPaused: false, backlog: THROTTLED_BACKLOG });
+});
+
+it('reports once that it cannot throttle', () => {
+  const events: string[] = [];
+  const throttle = new AcceptThrottle(new ManualClock(), () => undefined, {
+    onThrottle: (event) => events.push(event),
+  });
+  throttle.onOverload();
+  throttle.onOverload();
+  throttle.stop();
+  expect(events).toEqual(['unsupported']);
 });
 
 it('throttles accept() while many clients have given up in the kernel, but not for health checks', async () => {
-  const { arrive, listening, clock } = setUp('congested');
+  const { arrive, listening, clock } = setUp('no credits');
   const abandon = async (sockets: number, hello?: string) => {
     for (let i = 0; i < sockets; i++) arrive(hello).end();
     await settle();
@@ -204,13 +268,31 @@ const withPublish = (payload: string) => `\x10\x01a\x30\x01${payload}`;
 
 it('starts one socket per event-loop iteration if its client has published without waiting for CONNACK', async () => {
   const { arrive, started } = setUp('clear');
-  const sent = [...'123'].map(withPublish);
+  const sent = [withPublish('1'), withPublish('2').replace('\x10', '\x12'), withPublish('3')]; // MQTT 3.1 ignores flags
   for (const bytes of sent) arrive(bytes);
   await new Promise(process.nextTick);
   for (let count = 1; count <= sent.length; count++) {
     await nextTurn();
     expect(started).toEqual(sent.slice(0, count));
   }
+});
+
+it.each([
+  ['a ClientHello', 'tls', '\x16\x03\x01\x00\x02\x30\x00'],
+  ['a ClientHello', 'mqtt', '\x16\x03\x01\x00\x02\x30\x00'],
+  ['a WebSocket request', 'http', `GET /${'0'.repeat(200)}`],
+  ['a WebSocket request', 'mqtt', `GET /${'0'.repeat(200)}`],
+  ['a PROXY header of version 1', 'mqtt', `PROXY UNKNOWN ${'0'.repeat(90)}\r\n`],
+  ['a PROXY header of version 2', 'mqtt', `\r\n\r\n\0\r\nQUIT\n\x20\0\0\x01${'0'.repeat(9)}`],
+  ['plain MQTT', 'tls', withPublish('1')],
+  ['plain MQTT', 'http', withPublish('1')],
+] as const)('finds no PUBLISH in %s on a port for %s', async (_, protocol, bytes) => {
+  const { arrive, started, clock } = setUp('congested');
+  for (let i = 0; i < 8; i++) arrive(bytes, protocol);
+  await settle();
+  await clock.advance(250);
+  await settle();
+  expect(started).toHaveLength(8);
 });
 
 it('lets no socket pass an earlier one with a PUBLISH, however long that has waited', async () => {
@@ -245,13 +327,12 @@ it('starts a socket that has yielded before newer ones once its PUBLISH arrives'
 });
 
 it('throttles accept() until the sockets with a PUBLISH have started, if they have waited for long', async () => {
-  const { arrive, started, listening, clock, clear } = setUp('congested');
+  const { arrive, started, listening, clock, grant } = setUp('no credits', { isPortShared: true });
   for (const payload of '123') arrive(withPublish(payload));
   await settle();
   await clock.advance(250);
-  await settle();
+  grant();
   expect([started.length, listening]).toEqual([1, { isPaused: true, backlog: THROTTLED_BACKLOG }]);
-  clear();
   await settle();
   await clock.advance(RECOVERY_MS);
   expect([started.length, listening]).toEqual([3, { isPaused: false, backlog: BACKLOG }]);

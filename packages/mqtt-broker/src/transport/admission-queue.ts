@@ -10,8 +10,10 @@
 //     connection would otherwise publish first, or take over before that message is processed.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
 //   - A client that gives up after it has yielded shows a lasting overload, and so do many that give up earlier. So does
-//     a PUBLISH that waits for `yieldAfterMs`, because its socket stays even if the client gives up. The listener then
-//     accepts further sockets only while none waits that has not yielded (accept-throttle.ts).
+//     a PUBLISH that waits for `yieldAfterMs`, because its socket stays even if the client gives up. The listener is then
+//     throttled while a socket waits that has not yielded (accept-throttle.ts).
+//   - Waiting for password checks is no overload of the listener. Throttling would not speed them up, and would keep out
+//     health checks and the clients that need no hash.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
@@ -130,6 +132,11 @@ export class AdmissionQueue {
     return arrivalMs(publisher) < arrivalMs(this.#next) ? publisher : this.#next;
   }
 
+  get #waitsOnlyForPasswords(): boolean {
+    const { backpressure, throttle } = this.#deps;
+    return backpressure?.isOn === true && !throttle?.isBehind;
+  }
+
   #enqueue(entry: Entry): void {
     const { clock, yieldAfterMs, awaited } = this.#deps;
     entry.timer.cancel();
@@ -152,17 +159,19 @@ export class AdmissionQueue {
   #leave(entry: Entry): void {
     if (!this.#entries.has(entry)) return;
     const { clock, yieldAfterMs, throttle } = this.#deps;
-    if (entry.sinceMs !== undefined && clock.now() - entry.sinceMs >= yieldAfterMs) throttle?.onOverload();
-    else if (entry.sinceMs !== undefined) throttle?.onAbandoned();
+    if (entry.sinceMs !== undefined && !this.#waitsOnlyForPasswords) {
+      if (clock.now() - entry.sinceMs >= yieldAfterMs) throttle?.onOverload();
+      else throttle?.onAbandoned();
+    }
     this.#remove(entry);
     this.#updateThrottle();
   }
 
   /** A socket that can start in its first batch does not count as waiting, because every TLS socket passes the queue. */
   #updateThrottle({ hasMissedBatch = false } = {}): void {
-    const { throttle, backpressure, allowance } = this.#deps;
-    if (this.#first === undefined) throttle?.resume();
-    else if (hasMissedBatch || backpressure?.isOn || allowance?.isSpent) throttle?.pause();
+    const { throttle, allowance } = this.#deps;
+    if (this.#first === undefined || this.#waitsOnlyForPasswords) throttle?.resume();
+    else if (hasMissedBatch || allowance?.isSpent) throttle?.onWaiting();
   }
 
   #close(entry: Entry, why?: string): void {

@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { containsPublish } from '../protocol/contains-publish.js';
+import { TLS_HANDSHAKE } from '../protocol/detect-protocol.js';
 import type { AdmissionQueue } from './admission-queue.js';
 
 /** The most that is read from a waiting socket: far more than a ClientHello with early data. The rest stays unread. */
@@ -15,8 +16,8 @@ export interface HoldSocketDeps<Socket> {
   /** The socket has all its bytes again when this is called. */
   readonly start: (socket: Socket) => void;
   readonly onRefused: (socket: Socket, why: string) => void;
-  /** Whether the first bytes are of another protocol. The socket then starts even if it ends, so that the log says so. */
-  readonly isOtherProtocol?: (bytes: Buffer) => boolean;
+  /** What the listener expects first, after any PROXY header. */
+  readonly protocol: 'mqtt' | 'tls' | 'http';
 }
 
 export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSocketDeps<Socket>): void {
@@ -26,9 +27,11 @@ export function holdSocket<Socket extends Duplex>(socket: Socket, deps: HoldSock
     const chunk: Buffer | null = socket.read();
     if (chunk === null) return;
     read = read === NOTHING ? chunk : Buffer.concat([read, chunk]);
-    const hasPublish = containsPublish(read);
+    const hasPublish = deps.protocol === 'mqtt' && containsPublish(read);
+    // A client without TLS on a TLS port starts even if it ends, so that the log explains its mistake.
+    const lacksTls = deps.protocol === 'tls' && read[0] !== TLS_HANDSHAKE;
     place.onBytes({ hasPublish });
-    if (read.length <= READ_BYTES_MAX && !hasPublish && !deps.isOtherProtocol?.(read)) return;
+    if (read.length <= READ_BYTES_MAX && !hasPublish && !lacksTls) return;
     // Stop reading. The socket's end then goes unnoticed, so a client that publishes and closes stays in the queue.
     socket.off('readable', onReadable).on('readable', stayPaused);
     putBack();

@@ -1,6 +1,6 @@
 // Node's internal bindings have no stable API, so they are used only on Linux and on the versions that the tests cover.
 
-const NODE_MAJOR_MAX = 26;
+export const NODE_MAJOR_MAX = 26;
 
 /** Returns undefined where the binding must not or cannot be used. */
 export function internalBinding<Binding>(name: 'stream_wrap' | 'tcp_wrap'): Binding | undefined {

@@ -11,6 +11,7 @@ import type { LoginAllowance, RequestCredits } from '../limits/login-pacer.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
+import type { OnThrottle } from './accept-throttle.js';
 import type { ResolvedListener } from './listener-options.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import type { TlsCredentials, TlsCredentialsDeps } from './tls-credentials.js';
@@ -51,6 +52,8 @@ export interface OpenListenerDeps {
   readonly allowance?: LoginAllowance | undefined;
   /** @internal Refills the allowances of listener processes. Default: at once. */
   readonly requestCredits?: RequestCredits | undefined;
+  /** @internal */
+  readonly onThrottle?: OnThrottle | undefined;
   readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;

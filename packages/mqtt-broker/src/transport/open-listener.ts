@@ -36,6 +36,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
         allowance: deps.allowance,
         backpressure: deps.backpressure,
         isPortShared: common.reusePort,
+        onThrottle: deps.onThrottle,
         trusted,
         certificates,
         allowHalfOpen,

@@ -20,10 +20,8 @@ import type { LoginBackpressure } from '../limits/login-backpressure.js';
 import type { LoginAllowance } from '../limits/login-pacer.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
-import { TLS_HANDSHAKE } from '../protocol/detect-protocol.js';
-import { AcceptThrottle } from './accept-throttle.js';
+import { AcceptThrottle, type OnThrottle } from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
-import { acceptQuickly } from './fast-accept.js';
 import { holdSocket, ignoreError } from './hold-socket.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { listeningSocketOf } from './listening-socket.js';
@@ -47,6 +45,7 @@ export interface SocketAcceptorOptions {
   readonly backpressure?: LoginBackpressure | undefined;
   /** Whether other processes listen on the same port. Default: false. */
   readonly isPortShared?: boolean;
+  readonly onThrottle?: OnThrottle | undefined;
   /** Load balancers that send a PROXY header. */
   readonly trusted: TrustedAddressSet;
   /** Whether to trust client certificates that a load balancer has verified. */
@@ -73,7 +72,7 @@ export class SocketAcceptor {
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: boolean }) {
     assert(!inner.listening, 'the inner server must not listen');
     this.#options = options;
-    const throttle = new AcceptThrottle(options.clock, () => listeningSocketOf(this.server), options);
+    const throttle = new AcceptThrottle(options.clock, () => listeningSocketOf(this.server, options), options);
     this.#queue = admissionQueueFor(inner, options, throttle);
     this.#handOver = inner instanceof TlsServer ? this.#tlsHandOver(inner) : this.#plainHandOver(inner);
     const { sockets, trusted } = options;
@@ -98,7 +97,6 @@ export class SocketAcceptor {
     });
     this.server.on('listening', () => {
       this.#inheritsNoDelay = setInheritedNoDelay(this.server);
-      acceptQuickly(this.server);
     });
   }
 
@@ -128,7 +126,8 @@ export class SocketAcceptor {
 
   #plainHandOver(inner: Server): (socket: Socket) => void {
     const start = (socket: Socket): void => void inner.emit('connection', socket);
-    const deps = { queue: this.#queue, start, onRefused: this.#onRefused };
+    const protocol = inner instanceof HttpServer ? 'http' : 'mqtt';
+    const deps = { queue: this.#queue, start, onRefused: this.#onRefused, protocol } as const;
     return (socket) => (this.#queue.admitsAtOnce() ? start(socket) : holdSocket(socket, deps));
   }
 
@@ -141,8 +140,7 @@ export class SocketAcceptor {
       slow.onStarted(socket);
       inner.emit('connection', socket);
     };
-    const isOtherProtocol = (bytes: Buffer): boolean => bytes[0] !== TLS_HANDSHAKE;
-    const deps = { queue: this.#queue, start, onRefused, isOtherProtocol };
+    const deps = { queue: this.#queue, start, onRefused, protocol: 'tls' } as const;
     return (socket) => holdSocket(socket, deps);
   }
 
