@@ -8,7 +8,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { CREDITS_MAX, GRANT_CREDITS, LoginAllowance } from '../src/limits/login-pacer.js';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
-import { RECOVERY_MS } from '../src/transport/accept-throttle.js';
+import { RECOVERY_MS, SHARED_GRACE_MS } from '../src/transport/accept-throttle.js';
 import { resolveListener } from '../src/transport/listener-options.js';
 import { openListener } from '../src/transport/open-listener.js';
 
@@ -90,8 +90,10 @@ describe.each([
     expect(await received).toEqual([...'cdba'].map(connectOf));
   });
 
-  itOnLinux('pauses a shared port while a socket waits, once a client has given up after a second', async () => {
+  itOnLinux('pauses a shared port while a socket waits, once clients keep giving up', async () => {
     await using server = await overloaded(options, { reusePort: true });
+    await (await server.arrive(connectOf('x'))).end().whenClosed;
+    server.clock.advance(SHARED_GRACE_MS);
     const impatient = await server.arrive(connectOf('x'));
     server.clock.advance(1000);
     await impatient.end().whenClosed;
@@ -105,6 +107,8 @@ describe.each([
 
   itOnLinux.each([true, false])('throttles again later, and pauses only a shared port (%s)', async (reusePort) => {
     await using server = await overloaded(options, { reusePort });
+    await (await server.arrive(connectOf('x'))).end().whenClosed;
+    server.clock.advance(SHARED_GRACE_MS);
     for (let overload = 0; overload < 2; overload++) {
       server.clock.advance(RECOVERY_MS); // ends the first throttling
       const impatient = await server.arrive(connectOf('x'));

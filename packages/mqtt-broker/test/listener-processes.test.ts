@@ -17,7 +17,7 @@ import { FrameKind } from '../src/processes/ipc-frames.js';
 import { ListenerProcess } from '../src/processes/listener-process.js';
 import { ListenerProcesses } from '../src/processes/listener-processes.js';
 import { ProcessHandle } from '../src/processes/process-handle.js';
-import { ABANDONED_MAX } from '../src/transport/accept-throttle.js';
+import { ABANDONED_MAX, SHARED_GRACE_MS } from '../src/transport/accept-throttle.js';
 import { type ListenerOptions, resolveListener } from '../src/transport/listener-options.js';
 import type { ClientTransport } from '../src/transport/transport.js';
 import { duplexPair } from './duplex-pair.js';
@@ -88,10 +88,12 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     await using server = await listening();
     for (let i = 0; i < CREDITS_MAX; i++) await server.client();
     const began = once(server.events, 'throttle');
-    for (let i = 0; i < ABANDONED_MAX; i++)
-      connect(server.listener.port, '127.0.0.1')
-        .on('error', () => {})
-        .end('gone');
+    const giveUp = () => once(connect(server.listener.port, '127.0.0.1').end('gone'), 'close');
+    await Promise.all(Array.from({ length: ABANDONED_MAX }, giveUp));
+    for (let passedMs = 0; passedMs < SHARED_GRACE_MS; passedMs += ALIVE_EVERY_MS) {
+      server.clock.advance(ALIVE_EVERY_MS);
+      await giveUp();
+    }
     expect(await began).toEqual(['began']);
     const ended = once(server.events, 'throttle');
     server.kill();

@@ -223,7 +223,6 @@ export class FrameDecoder extends FrameReader {
   }
 }
 
-
 function wrongFlags(type: number, flags: number) {
   return malformed(`the flags of packet type ${type} are ${flags}`, 'MQTT-2.1.3-1');
 }

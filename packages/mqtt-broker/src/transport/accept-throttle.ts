@@ -20,6 +20,13 @@ export const THROTTLED_BACKLOG = 32;
 export const RECOVERY_MS = 1000;
 /** This many clients that give up within RECOVERY_MS show an overload. They may have waited in the kernel's queue. */
 export const ABANDONED_MAX = 32;
+/**
+ * On a shared port, clients must keep giving up for this long. Listener processes can hold the second attempts of a
+ * burst, whereas throttled clients would still be backing off when the broker has become idle.
+ */
+export const SHARED_GRACE_MS = 10_000;
+/** There, they are counted over this period, which spans two attempts of a client with a long timeout. */
+export const SHARED_PERIOD_MS = 60_000;
 
 /** `unsupported`: there is an overload, but this process cannot throttle. It is reported once. */
 export type ThrottleEvent = 'began' | 'ended' | 'unsupported';
@@ -73,10 +80,12 @@ export class AcceptThrottle {
   }
 
   /** Counts a client that has sent bytes, and has then given up before its admission. */
-  onAbandoned(): void {
+  onAbandoned({ hasYielded }: { readonly hasYielded: boolean }): void {
     const nowMs = this.#clock.now();
-    if (nowMs - this.#abandoned.sinceMs >= RECOVERY_MS) this.#abandoned = { sinceMs: nowMs, count: 0 };
-    if (++this.#abandoned.count >= ABANDONED_MAX) this.onOverload();
+    const periodMs = this.#isPortShared ? SHARED_PERIOD_MS : RECOVERY_MS;
+    if (nowMs - this.#abandoned.sinceMs >= periodMs) this.#abandoned = { sinceMs: nowMs, count: 0 };
+    if (++this.#abandoned.count < ABANDONED_MAX && !hasYielded) return;
+    if (!this.#isPortShared || nowMs - this.#abandoned.sinceMs >= SHARED_GRACE_MS) this.onOverload();
   }
 
   /** Starts or prolongs the throttling, where that is supported. */

@@ -4,7 +4,15 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { LoginBackpressure } from '../limits/login-backpressure.js';
 import { CREDITS_MAX, LoginAllowance } from '../limits/login-pacer.js';
-import { ABANDONED_MAX, AcceptThrottle, BACKLOG, RECOVERY_MS, THROTTLED_BACKLOG } from './accept-throttle.js';
+import {
+  ABANDONED_MAX,
+  AcceptThrottle,
+  BACKLOG,
+  RECOVERY_MS,
+  SHARED_GRACE_MS,
+  SHARED_PERIOD_MS,
+  THROTTLED_BACKLOG,
+} from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
 import { type HoldSocketDeps, holdSocket } from './hold-socket.js';
 
@@ -132,11 +140,11 @@ const PORTS = [{ isPortShared: false }, { isPortShared: true }];
 
 it.each(PORTS)('throttles from when a client gives up after it has yielded, until none waits: %j', async (port) => {
   const { arrive, listening, clock, grant, events } = setUp('no credits', port);
-  const idle = arrive();
-  const early = arrive('early');
-  const late = arrive('late');
+  arrive('early').end();
   await settle();
-  early.end();
+  await clock.advance(SHARED_GRACE_MS);
+  const idle = arrive();
+  const late = arrive('late');
   await settle();
   await clock.advance(80);
   idle.end();
@@ -160,13 +168,27 @@ it.each(PORTS)('throttles from when a client gives up after it has yielded, unti
   expect([events, clock.pendingTimers]).toEqual([['began', 'ended'], 0]);
 });
 
+it('does not throttle a shared port for the first clients that give up in each storm', () => {
+  const { throttle, clock, events } = setUp('no credits', { isPortShared: true });
+  for (let storm = 0; storm < 2; storm++) {
+    for (let i = 0; i < ABANDONED_MAX; i++) throttle.onAbandoned({ hasYielded: true });
+    clock.advance(SHARED_GRACE_MS - 1);
+    throttle.onAbandoned({ hasYielded: true });
+    expect(events).toEqual([]);
+    clock.advance(1);
+    throttle.onAbandoned({ hasYielded: false });
+    clock.advance(SHARED_PERIOD_MS);
+    expect(events.splice(0)).toEqual(['began', 'ended']);
+  }
+});
+
 it.each(PORTS)('does not throttle for clients that give up while passwords are queued: %j', async (port) => {
   const { arrive, clock, events } = setUp('congested', port);
   const sockets = Array.from({ length: 2 * ABANDONED_MAX }, () => arrive('hello'));
   await settle();
   for (const socket of sockets.splice(ABANDONED_MAX)) socket.end();
   await settle();
-  await clock.advance(80);
+  clock.advance(SHARED_GRACE_MS);
   for (const socket of sockets) socket.end();
   await settle();
   expect(events).toEqual([]);

@@ -159,10 +159,8 @@ export class AdmissionQueue {
   #leave(entry: Entry): void {
     if (!this.#entries.has(entry)) return;
     const { clock, yieldAfterMs, throttle } = this.#deps;
-    if (entry.sinceMs !== undefined && !this.#waitsOnlyForPasswords) {
-      if (clock.now() - entry.sinceMs >= yieldAfterMs) throttle?.onOverload();
-      else throttle?.onAbandoned();
-    }
+    if (entry.sinceMs !== undefined && !this.#waitsOnlyForPasswords)
+      throttle?.onAbandoned({ hasYielded: clock.now() - entry.sinceMs >= yieldAfterMs });
     this.#remove(entry);
     this.#updateThrottle();
   }
