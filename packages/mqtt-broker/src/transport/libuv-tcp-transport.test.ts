@@ -196,7 +196,7 @@ function overfill(transport: ClientTransport): Buffer {
   async () => {
     const { server, open } = await listen('direct');
     const connections = () => new Promise((resolve) => server.getConnections((_, count) => resolve(count)));
-    const listening = listeningSocketOf(server);
+    const listening = listeningSocketOf(server, { isPortShared: true });
     listening?.setBacklog(8);
     listening?.pause();
     const opened = open();
