@@ -107,7 +107,7 @@ const EXPLAINED = {
   mqtt_flapping_bans_total: 'Client ids banned for disconnecting too often (`mqtt.flapping`).',
   mqtt_http_authorizer_answers_total:
     'Requests to `mqtt.acl.http.url`, by `outcome`: `allow`, `deny`, `failed` (no response, or an invalid one), ' +
-    '`busy` (the queue was full).',
+    '`busy` (not sent: it had no turn in time, or its client had left).',
   mqtt_cluster_heard: 'By `peer`: 1 while the peer is reachable, 0 after it has not responded for 2 seconds.',
   mqtt_cluster_unconfirmed_bytes:
     'By `peer`: bytes sent and not confirmed yet, at most `mqtt.cluster.max_unconfirmed_size`.',

@@ -760,7 +760,7 @@ export class Broker implements AsyncDisposable {
     return [...this.#listeners.flatMap(({ files }) => files ?? []), ...(this.#access.files ?? [])];
   }
 
-  /** The cause and remedy for each failing service: the JWKS URL, the HTTP services, and the metadata. */
+  /** The cause and remedy for each failing or overloaded service: the JWKS URL, the HTTP services, and the metadata. */
   get accessProblems(): readonly string[] {
     return this.#access.problems().concat(this.#bans.problem ?? []);
   }

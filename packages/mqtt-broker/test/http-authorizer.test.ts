@@ -9,6 +9,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
 import { AccessStore } from '../src/access/access-store.js';
 import type { ClientIdentity, Verdict } from '../src/access/authorizer.js';
+import { SWEEP_MS } from '../src/access/authorizer-queue.js';
 import { HttpAuthorizer, type HttpAuthorizerOptions } from '../src/access/http-authorizer.js';
 import { ReasonCode } from '../src/index.js';
 import { TestBroker } from '../src/testing/index.js';
@@ -24,7 +25,7 @@ const newClient = (clientId = 'c'): ClientIdentity => ({
 /** A clock on which pauses under two seconds end in the next iteration, while deadlines do not fire. */
 class ImpatientClock extends ManualClock {
   override setTimer(delayMs: number, fire: () => void): Timer {
-    if (delayMs < 2000) this.setImmediate(() => this.advance(delayMs));
+    if (delayMs < 2000 && delayMs !== SWEEP_MS) this.setImmediate(() => this.advance(delayMs));
     return super.setTimer(delayMs, fire);
   }
 }
@@ -222,7 +223,7 @@ describe('An HTTP authorizer', () => {
     expect(count('failed')).toBe(1);
   });
 
-  it('gets a bounded number of concurrent requests; others are queued, and undecided beyond the queue limit', async () => {
+  it('gets a bounded number of concurrent requests, and others are queued', async () => {
     const held: ServerResponse[] = [];
     let most = 0;
     let release: 'at once' | 'held' = 'held';
@@ -231,20 +232,14 @@ describe('An HTTP authorizer', () => {
       else held.push(response);
       most = Math.max(most, held.length);
     });
-    const { authorizer, clock, count } = open(served, { concurrencyMax: 2 });
+    const { authorizer } = open(served, { concurrencyMax: 2 });
     const verdicts: (Verdict | Promise<Verdict>)[] = [];
-    for (let i = 0; i < 2 + 4096 + 3; i++) verdicts.push(authorizer.mayPublish(newClient(`c${i}`), 'a'));
-    for (const verdict of verdicts.splice(-3))
-      await expect(verdict).rejects.toThrow('more than 4096 requests are queued');
-    expect(count('busy')).toBe(3);
+    for (let i = 0; i < 10; i++) verdicts.push(authorizer.mayPublish(newClient(`c${i}`), 'a'));
     await until(() => held.length >= 2);
     expect(most).toBe(2);
     release = 'at once';
     for (const response of held.splice(0)) response.end('{"result":"allow"}');
-    expect(await verdicts[2]).toBe('allow'); // one that was queued
-    clock.advance(2001); // too late to retry the others
-    await served.close();
-    await Promise.allSettled(verdicts);
+    expect(await Promise.all(verdicts)).toEqual(Array(10).fill('allow'));
   });
 
   it('has room for a message while many sessions resume', async () => {

@@ -68,7 +68,7 @@ export interface Access extends AuthMethods {
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
   readonly httpAuthorizer?: Pick<HttpAuthorizer, 'recheck'> | undefined;
-  /** Returns a message for each external service that is failing. */
+  /** Returns a message for each external service that is failing or overloaded. */
   problems(): string[];
   /**
    * Replaces the configured rules and rereads `files`. Errors: INVALID_OPTION, in which case nothing has
@@ -128,10 +128,10 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const parse = configuredRuleParser(options);
   aclOptions.shareRules?.forEach(parse);
   const acl = new Acl([], aclOptions);
-  const { meta, tenant, clock, logger, metrics, onProgress } = deps;
+  const { meta, tenant, clock, logger, metrics, onProgress, permissionTimeoutMs } = deps;
   warnOfUncheckedUsers(options, logger);
-  const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger };
-  const httpAuthorizer = http && new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics });
+  const inTime = { setting: 'acl.http', timeoutMsMax: permissionTimeoutMs, logger };
+  const httpAuthorizer = http && new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics, permissionTimeoutMs });
   const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
   const listeners: (() => void)[] = [];
   const warnings = trackWarnings(acl, deps);

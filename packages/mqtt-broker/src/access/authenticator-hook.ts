@@ -24,7 +24,7 @@ export function toAuthenticator(hook: AuthenticatorHook, index: number): Authent
   const target = 'authenticate' in hook ? hook : { authenticate: hook };
   const name = `hooks.authenticators[${index}]`;
   return {
-    authenticate(credentials) {
+    authenticate({ isAbandoned: _internal, ...credentials }) {
       const result = target.authenticate(credentials);
       const expand = (settled: AuthenticateHookResult) => toAuthentication(settled, credentials, name);
       return isThenable(result) ? Promise.resolve(result).then(expand) : expand(result);

@@ -3,6 +3,7 @@
 import type { ConnectPacket, ProtocolVersion } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PeerAddress } from '../transport/transport.js';
+import type { ClientIdentity } from './authorizer.js';
 import { claimedInLog } from './redact-username.js';
 import { isThenable } from './safe-callbacks.js';
 
@@ -13,11 +14,13 @@ export interface Credentials {
   readonly password: Buffer | undefined;
   readonly peer: PeerAddress;
   readonly version: ProtocolVersion;
+  /** @internal Whether the connection is over, so that nobody needs the result. */
+  readonly isAbandoned?: () => boolean;
 }
 
-export function credentialsOf(connect: ConnectPacket, peer: PeerAddress): Credentials {
+export function credentialsOf(connect: ConnectPacket, client: Pick<ClientIdentity, 'peer' | 'hasEnded'>): Credentials {
   const { clientId, username, password, protocolVersion: version } = connect;
-  return { clientId, username, password, peer, version };
+  return { clientId, username, password, peer: client.peer, version, isAbandoned: () => client.hasEnded === true };
 }
 
 export type Authentication =
@@ -92,6 +95,8 @@ export function authenticateInOrder(
     let fallback: Authentication | undefined;
     let hint = '';
     for (const authenticator of authenticators) {
+      if (credentials.isAbandoned?.())
+        return { kind: 'refused', reasonCode: ReasonCode.serverUnavailable, why: 'the connection was closed' };
       const answer = authenticator.authenticate(credentials);
       const result = isThenable(answer) ? await answer : answer; // no await for a synchronous result
       if (result.kind === 'unknown') {

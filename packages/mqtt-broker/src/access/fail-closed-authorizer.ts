@@ -5,11 +5,14 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
-import type { Authorizer, ClientIdentity, Decision } from './authorizer.js';
+import type { Authorizer, ClientIdentity, Decision, Verdict } from './authorizer.js';
+import { AuthorizerBusyError } from './authorizer-queue.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
 export interface FailClosedAuthorizerDeps {
-  readonly authorizer: Authorizer;
+  /** Decides first. It bounds its own waits, so `timeoutMs` does not apply to it. */
+  readonly builtIn?: Authorizer;
+  readonly authorizer: Authorizer | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** The time after which a pending check becomes 'undecided', in milliseconds. */
@@ -19,6 +22,9 @@ export interface FailClosedAuthorizerDeps {
 const TIMED_OUT =
   'the authorizer did not respond: publishers at QoS 1 and 2 are disconnected and send the message again; ' +
   'QoS 0 is dropped, and subscriptions are refused. Check that it is running and reachable';
+const BUSY =
+  'the HTTP authorizer is busy: clients are disconnected and must retry, and QoS 0 is dropped. ' +
+  'Raise mqtt.acl.http.cache or max_at_once, or make the service faster';
 
 /**
  * Calls the authorizer and fails closed:
@@ -38,20 +44,59 @@ export class FailClosedAuthorizer {
   }
 
   mayPublish(client: ClientIdentity, packet: PublishPacket): Decision | Promise<Decision> {
+    const { builtIn } = this.#deps;
     try {
-      const answer = this.#deps.authorizer.mayPublish(client, packet.topicName, packet);
-      return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
+      const first = builtIn ? builtIn.mayPublish(client, packet.topicName, packet) : 'allow';
+      if (first === 'allow') return this.#askPublish(client, packet);
+      // a closure would allocate on every call
+      return first === 'deny' ? first : this.#after(first, client, this.#askPublish.bind(this, client, packet));
     } catch (error) {
       return this.#timedOut(error, client);
     }
   }
 
-  maySubscribe(client: ClientIdentity, request: SubscriptionRequest): Decision | Promise<Decision> {
+  /** `onBusy` is called if the request is undecided only because it has had no turn at the HTTP authorizer. */
+  maySubscribe(
+    client: ClientIdentity,
+    request: SubscriptionRequest,
+    onBusy?: () => void,
+  ): Decision | Promise<Decision> {
+    const { builtIn } = this.#deps;
     try {
-      const answer = this.#deps.authorizer.maySubscribe(client, withoutPrefix(request.topicFilter), request);
-      return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
+      const first = builtIn ? builtIn.maySubscribe(client, withoutPrefix(request.topicFilter), request) : 'allow';
+      if (first === 'allow') return this.#askSubscribe(client, request);
+      return first === 'deny' ? first : this.#after(first, client, () => this.#askSubscribe(client, request), onBusy);
     } catch (error) {
       return this.#timedOut(error, client);
+    }
+  }
+
+  #askPublish(client: ClientIdentity, packet: PublishPacket): Decision | Promise<Decision> {
+    const { authorizer } = this.#deps;
+    const answer = authorizer ? authorizer.mayPublish(client, packet.topicName, packet) : 'allow';
+    return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
+  }
+
+  #askSubscribe(client: ClientIdentity, request: SubscriptionRequest): Decision | Promise<Decision> {
+    const { authorizer } = this.#deps;
+    const answer = authorizer ? authorizer.maySubscribe(client, withoutPrefix(request.topicFilter), request) : 'allow';
+    return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
+  }
+
+  async #after(
+    first: Promise<Verdict>,
+    client: ClientIdentity,
+    next: () => Decision | Promise<Decision>,
+    onBusy?: () => void,
+  ): Promise<Decision> {
+    try {
+      if ((await first) !== 'allow') return 'deny';
+      return client.hasEnded ? 'undecided' : next();
+    } catch (error) {
+      if (!(error instanceof AuthorizerBusyError)) return this.#timedOut(error, client);
+      if (!client.hasEnded) this.#failures.log({ clientId: client.clientId, error: error.message }, BUSY);
+      onBusy?.();
+      return 'undecided';
     }
   }
 

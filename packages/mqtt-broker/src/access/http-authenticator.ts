@@ -42,6 +42,9 @@ const TIMEOUT_MS = 5000;
 assert(TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'the request must time out before admission does');
 /** Maximum concurrent requests. Further clients are refused with "server busy". */
 const CONCURRENCY_MAX = 256;
+const OVERLOADED =
+  `the service at mqtt.auth.http.url is busy: it answers, but logins beyond ${CONCURRENCY_MAX} at a time must retry. ` +
+  'Raise mqtt.auth.http.cache, or make the service faster';
 const CACHE_ENTRIES_MAX = 10_000;
 
 export class HttpAuthenticator implements Authenticator {
@@ -69,7 +72,7 @@ export class HttpAuthenticator implements Authenticator {
     this.#fields = { source: 'http', acl: aclField, claims };
   }
 
-  /** Set while the service is failing. */
+  /** Set while the service is failing or overloaded. */
   get problem(): string | undefined {
     return this.#http.health.problem;
   }
@@ -80,6 +83,7 @@ export class HttpAuthenticator implements Authenticator {
     const known = this.#cache.get(key);
     if (known !== undefined && known.untilMs > this.#clock.now()) return known.result;
     if (this.#inFlight >= CONCURRENCY_MAX) {
+      this.#http.health.overloaded(OVERLOADED);
       return unavailable(ReasonCode.serverBusy, 'too many requests to the HTTP authenticator');
     }
     this.#inFlight++;

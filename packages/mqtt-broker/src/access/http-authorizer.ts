@@ -10,10 +10,9 @@
 //   - After any other outcome, the promise rejects and the request is undecided, so the client must resend its message
 //     (fail-closed-authorizer.ts). Before that, the request may be retried.
 //   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
-//   - At most `concurrencyMax` requests are in flight and WAITING_MAX are queued. Identical ones are merged.
+//   - At most `concurrencyMax` requests are in flight, and others wait (authorizer-queue.ts). Identical ones are merged.
 
 import { assert } from '@robustmq/stdx/assert';
-import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -25,15 +24,13 @@ import { MqttError } from '../protocol/errors.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { AuthHttpClient } from './auth-http-client.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { AuthorizerBusyError, AuthorizerQueue, type Caller, type RequestKind } from './authorizer-queue.js';
 import { fieldOf, ServiceError } from './fetch-json.js';
 import { registerHttpAuthorizerMetrics } from './metrics.js';
 
 export interface HttpAuthorizerOptions {
   readonly url: string;
-  /**
-   * Request timeout in milliseconds, 1 to 60,000. Default 2,000, which leaves time for queueing within the permission
-   * timeout.
-   */
+  /** Request timeout in milliseconds, 1 to 60,000, without the time in the queue. Default 2,000. */
   readonly timeoutMs?: number | undefined;
   /**
    * How long a verdict is cached, in milliseconds, up to an hour. Default 10,000: a sensor causes about six requests a
@@ -54,13 +51,28 @@ export interface HttpAuthorizerOptions {
 export interface HttpAuthorizerDeps {
   readonly clock: Clock;
   readonly metrics: MetricsRegistry;
+  readonly permissionTimeoutMs?: number;
 }
 
-type Action = 'publish' | 'subscribe';
+/** A client, with the state of its MQTT connection if it has one. */
+interface Requester extends ClientIdentity {
+  readonly isLeaving?: boolean;
+  readonly keepAliveSeconds?: number;
+  readonly requestedSessionExpiry?: number;
+}
+
+interface Question {
+  readonly client: Requester;
+  readonly kind: RequestKind;
+  readonly topic: string;
+  readonly qos: number;
+}
 
 interface CachedVerdict {
   readonly verdict: Verdict | Promise<Verdict>;
   readonly untilMs: number;
+  /** Set until the verdict arrives. Kinds have different deadlines, so they do not share a request. */
+  readonly pendingFor?: RequestKind;
 }
 
 const TIMEOUT_MS = 2000;
@@ -73,10 +85,13 @@ assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retr
  */
 const MESSAGE_RETRY = { pausesMs: [100, 400, 1000, 1000, 1500], withinMs: 4500 } as const;
 assert(MESSAGE_RETRY.withinMs < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'retries must fit in the timeout');
-/** Maximum queued requests. Further requests are undecided. */
-const WAITING_MAX = 4096;
-/** A mass reconnect must not fill the queue: that would disconnect publishers, whose reconnects would fill it again. */
-const RECHECK_WAITING_MAX = 512;
+/** Few clients repeat a SUBSCRIBE, so it waits much longer than a message. */
+const SUBSCRIBE_WAIT_MS_MAX = 60_000;
+/** A client that has closed its connection may never resend its message. */
+export const LAST_MESSAGE_WAIT_MS_MAX = 30_000;
+const OVERLOADED =
+  'the service at mqtt.acl.http.url is busy: it answers, but clients must wait or retry. ' +
+  'Raise mqtt.acl.http.cache, make the service faster, or raise mqtt.acl.http.max_at_once if it has spare capacity';
 /** The cache of all connections. It holds about half a million verdicts. */
 const CACHE_BYTES_MAX = 128 * MiB;
 const ENTRY_OVERHEAD_BYTES = 200;
@@ -85,7 +100,7 @@ export class HttpAuthorizer implements Authorizer {
   readonly #http: AuthHttpClient;
   readonly #timeoutMs: number;
   readonly #cacheMs: number;
-  readonly #concurrencyMax: number;
+  readonly #permissionTimeoutMs: number;
   readonly #deps: HttpAuthorizerDeps;
   readonly #verdicts = new LRUCache<string, CachedVerdict>({
     maxSize: CACHE_BYTES_MAX,
@@ -94,17 +109,15 @@ export class HttpAuthorizer implements Authorizer {
   /** Identifies each connection in the keys of the cache. */
   readonly #connectionIds = new WeakMap<ClientIdentity, number>();
   #lastConnectionId = 0;
-  readonly #waiting = new BoundedQueue<() => void>(WAITING_MAX);
+  readonly #queue: AuthorizerQueue;
   readonly #outcomes = { allow: 0, deny: 0, failed: 0, busy: 0 };
-  #inFlight = 0;
 
   /** Errors: INVALID_OPTION. */
   constructor(options: HttpAuthorizerOptions, deps: HttpAuthorizerDeps) {
-    const { url, timeoutMs = TIMEOUT_MS, cacheMs = 10_000, concurrencyMax = options.atOnceMax ?? 64 } = options;
-    this.#http = new AuthHttpClient(
-      { setting: 'acl.http', url, timeoutMs, denyStatuses: options.denyStatuses },
-      deps.clock,
-    );
+    const { clock, permissionTimeoutMs = CONNECTION_OPTIONS.permissionTimeoutMs.standard } = deps;
+    const { timeoutMs = Math.min(TIMEOUT_MS, permissionTimeoutMs) } = options;
+    const { url, cacheMs = 10_000, concurrencyMax = options.atOnceMax ?? 64 } = options;
+    this.#http = new AuthHttpClient({ setting: 'acl.http', url, timeoutMs, denyStatuses: options.denyStatuses }, clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000) || !(concurrencyMax >= 1 && concurrencyMax <= 4096)) {
       throw new MqttError(
         'INVALID_OPTION',
@@ -113,12 +126,14 @@ export class HttpAuthorizer implements Authorizer {
     }
     this.#timeoutMs = timeoutMs;
     this.#cacheMs = cacheMs;
-    this.#concurrencyMax = concurrencyMax;
+    this.#permissionTimeoutMs = permissionTimeoutMs;
+    const onOverload = (): void => this.#http.health.overloaded(OVERLOADED);
+    this.#queue = new AuthorizerQueue({ clock, concurrencyMax, silenceMsMax: permissionTimeoutMs, onOverload });
     this.#deps = deps;
     registerHttpAuthorizerMetrics(deps.metrics, this.#outcomes);
   }
 
-  /** Set while the service is failing. */
+  /** Set while the service is failing or overloaded. */
   get problem(): string | undefined {
     return this.#http.health.problem;
   }
@@ -137,20 +152,18 @@ export class HttpAuthorizer implements Authorizer {
 
   /** Authorizes an existing subscription, unless the service is overloaded. Errors: QUOTA_EXCEEDED. */
   recheck(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
-    if (this.#waiting.length < RECHECK_WAITING_MAX) return this.maySubscribe(client, topicFilter);
-    this.#outcomes.busy++;
-    throw new MqttError('QUOTA_EXCEEDED', `acl.http: ${RECHECK_WAITING_MAX} requests are queued`);
+    return this.#may(client, 'recheck', topicFilter);
   }
 
-  #may(client: ClientIdentity, action: Action, topic: string, qos = 0): Verdict | Promise<Verdict> {
+  #may(client: ClientIdentity, kind: RequestKind, topic: string, qos = 0): Verdict | Promise<Verdict> {
     if (!this.#connectionIds.has(client)) this.#connectionIds.set(client, ++this.#lastConnectionId);
-    const key = `${this.#connectionIds.get(client)} ${action} ${topic}`;
+    const key = `${this.#connectionIds.get(client)} ${actionOf(kind)} ${topic}`;
     const known = this.#verdicts.get(key);
     const nowMs = this.#deps.clock.now();
-    if (known !== undefined && known.untilMs > nowMs) return known.verdict; // cached or in flight
+    if (known !== undefined && known.untilMs > nowMs && (known.pendingFor ?? kind) === kind) return known.verdict;
     this.#evictExpired(nowMs);
-    const verdict = this.#decide(client, { action, topic, key, qos });
-    this.#verdicts.set(key, { verdict, untilMs: Number.POSITIVE_INFINITY });
+    const verdict = this.#decide(key, { client, kind, topic, qos });
+    this.#verdicts.set(key, { verdict, untilMs: Number.POSITIVE_INFINITY, pendingFor: kind });
     return verdict;
   }
 
@@ -162,65 +175,72 @@ export class HttpAuthorizer implements Authorizer {
     }
   }
 
-  async #decide(
-    client: ClientIdentity,
-    {
-      action,
-      topic,
-      key,
-      qos,
-    }: { readonly action: Action; readonly topic: string; readonly key: string; readonly qos: number },
-  ): Promise<Verdict> {
-    const { clientId, username, peer } = client;
+  async #decide(key: string, question: Question): Promise<Verdict> {
+    const { clock } = this.#deps;
+    const caller: Caller = {
+      key: question.kind === 'subscribe' ? question.client : question,
+      sinceMs: clock.now(),
+      waitMsMax: () => waitMsMaxOf(question, this.#permissionTimeoutMs),
+    };
     try {
-      const query = { action, topic, clientId, username: username ?? null, address: peer.address };
-      const verdict = await this.#request(JSON.stringify(query), qos);
+      await this.#queue.acquire(question.kind, caller);
+      const verdict = await this.#sendWithRetries(question, caller);
       this.#outcomes[verdict]++;
-      this.#verdicts.set(key, { verdict, untilMs: this.#deps.clock.now() + this.#cacheMs });
+      this.#verdicts.set(key, { verdict, untilMs: clock.now() + this.#cacheMs });
       return verdict;
     } catch (error) {
       this.#verdicts.delete(key); // failures are not cached
-      const busy = error instanceof MqttError && error.code === 'QUOTA_EXCEEDED';
-      this.#outcomes[busy ? 'busy' : 'failed']++;
-      throw new MqttError('NOT_AUTHORIZED', `acl.http: ${errorMessage(error)}`);
+      const isBusy = error instanceof AuthorizerBusyError;
+      this.#outcomes[isBusy ? 'busy' : 'failed']++;
+      throw isBusy ? error : new MqttError('NOT_AUTHORIZED', `acl.http: ${errorMessage(error)}`);
     }
   }
 
-  async #request(query: string, qos: number): Promise<Verdict> {
+  async #sendWithRetries(question: Question, caller: Caller): Promise<Verdict> {
     const { clock } = this.#deps;
+    const { kind, qos } = question;
     const { pausesMs, withinMs } = qos > 0 ? MESSAGE_RETRY : { pausesMs: RETRY_PAUSES_MS, withinMs: this.#timeoutMs };
-    const untilMs = clock.now() + withinMs;
+    const untilMs = clock.now() + Math.min(withinMs, this.#permissionTimeoutMs);
     for (const pauseMs of pausesMs) {
       try {
-        return await this.#limited(query);
+        return await this.#send(question);
       } catch (error) {
         const isRetryable = error instanceof ServiceError && (error.isTransient || qos > 0);
         if (!isRetryable || clock.now() + pauseMs >= untilMs) throw error;
       }
       await pause(clock, pauseMs);
+      await this.#queue.acquire(kind, caller, { isRetry: true });
     }
-    return await this.#limited(query);
+    return await this.#send(question);
   }
 
-  async #limited(query: string): Promise<Verdict> {
-    if (this.#inFlight < this.#concurrencyMax) this.#inFlight++;
-    else await this.#wait(); // a finished request hands over its slot
-    assert(this.#inFlight > 0 && this.#inFlight <= this.#concurrencyMax, 'in-flight requests must be within the limit');
+  /** Uses an acquired slot, and releases it. */
+  async #send({ client, kind, topic }: Question): Promise<Verdict> {
+    const { clientId, username = null, peer } = client;
+    const query = JSON.stringify({ action: actionOf(kind), topic, clientId, username, address: peer.address });
+    let verdict: Verdict | undefined;
     try {
-      return await this.#http.request<Verdict>(query, { body: read, denial: () => 'deny' });
+      if (client.hasEnded) throw new AuthorizerBusyError('the client has left');
+      verdict = await this.#http.request<Verdict>(query, { body: read, denial: () => 'deny' });
+      return verdict;
     } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#inFlight--;
-      else next();
+      this.#queue.release(verdict === undefined ? 'failed' : 'answered');
     }
   }
+}
 
-  #wait(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      if (this.#waiting.push(resolve)) return;
-      reject(new MqttError('QUOTA_EXCEEDED', `more than ${WAITING_MAX} requests are queued for the HTTP authorizer`));
-    });
-  }
+const actionOf = (kind: RequestKind): 'publish' | 'subscribe' => (kind === 'publish' ? kind : 'subscribe');
+
+/** Returns how long a request may wait for its turn, given the present state of its connection. */
+function waitMsMaxOf({ client, kind }: Question, standardMs: number): number {
+  const { hasEnded, isLeaving, keepAliveSeconds, requestedSessionExpiry } = client;
+  if (hasEnded) return 0;
+  if (kind === 'recheck' || keepAliveSeconds === undefined) return standardMs;
+  if (kind === 'publish') return Math.max(standardMs, isLeaving ? LAST_MESSAGE_WAIT_MS_MAX : 0);
+  // Only a persistent session still needs the subscription, and the client's last messages and will wait behind it.
+  if (isLeaving) return requestedSessionExpiry === 0 ? 0 : standardMs;
+  // The client's pings wait behind its SUBSCRIBE, so it gives up soon after one keep alive.
+  return Math.max(standardMs, Math.min(SUBSCRIBE_WAIT_MS_MAX, keepAliveSeconds * 1000 || SUBSCRIBE_WAIT_MS_MAX));
 }
 
 function read(answer: unknown): Verdict | undefined {

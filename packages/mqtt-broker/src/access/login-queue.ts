@@ -47,7 +47,7 @@ export class LoginQueue {
   }
 
   /** Checks a login. `attempt` is a digest of everything that the outcome depends on. */
-  async check(attempt: string, matches: () => Promise<boolean>): Promise<Outcome> {
+  async check(attempt: string, matches: () => Promise<boolean>, isAbandoned?: () => boolean): Promise<Outcome> {
     const earlier = this.#attempts.get(attempt);
     if (typeof earlier === 'number') {
       if (earlier > 0) await pause(this.#clock, earlier); // slows down a client that retries at once
@@ -62,16 +62,16 @@ export class LoginQueue {
       if (isRight) this.#attempts.delete(attempt);
       else this.#attempts.set(attempt, Math.min(this.#clock.now() - startMs, REFUSAL_MS_MAX));
       return isRight;
-    });
+    }, isAbandoned);
   }
 
-  /** Queues a check. It is skipped as `late` if the checks before it took much longer than expected. */
-  run(matches: () => Promise<boolean>): Promise<Outcome> {
+  /** Queues a check. It is skipped as `late` if its client has left or timed out. */
+  run(matches: () => Promise<boolean>, isAbandoned?: () => boolean): Promise<Outcome> {
     const queuedMs = this.#clock.now();
     const outcome = this.#queue.run(async () => {
       this.#reportBacklog();
       const startMs = this.#clock.now();
-      if (startMs - queuedMs > CONNECTION_OPTIONS.admissionTimeoutMs.standard) return 'late';
+      if (isAbandoned?.() || startMs - queuedMs > CONNECTION_OPTIONS.admissionTimeoutMs.standard) return 'late';
       const isRight = await matches();
       this.#checkMs += (this.#clock.now() - startMs - this.#checkMs) * SMOOTHING;
       this.#successRate += (Number(isRight) - this.#successRate) * SMOOTHING;

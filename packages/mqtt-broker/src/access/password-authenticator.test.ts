@@ -44,6 +44,22 @@ describe('PasswordAuthenticator', () => {
     expect(await attempt()).toEqual(['accepted', 'accepted']);
   });
 
+  it('hashes nothing for a client that has left, and gives it no free guess at a cached password', async () => {
+    const queue = new LoginQueue(systemClock);
+    const users = new PasswordAuthenticator([configuredUsers({ ann: await hashPassword('secret') })], queue);
+    const stay = () => users.authenticate(credentials('ann', 'secret'));
+    const leave = (password: string) =>
+      users.authenticate({ ...credentials('ann', password), isAbandoned: () => true });
+    const [, , left] = await Promise.all([stay(), stay(), leave('secret')]);
+    expect(left).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    const checks = jest.spyOn(queue, 'run');
+    await stay();
+    expect(checks).toHaveBeenCalledTimes(0);
+    await leave('guess');
+    await stay();
+    expect(checks).toHaveBeenCalledTimes(2);
+  });
+
   it('responds with "server busy" to a flood, and serves the queued logins', async () => {
     const users = new PasswordAuthenticator([
       configuredUsers({ ann: 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA' }),

@@ -28,8 +28,8 @@ export interface UserSource {
  *   - Checks run in the login queue. If it is full, the client is refused with "server busy".
  *   - Two fast paths bypass the queue, so that a fleet connects quickly: a previously verified password
  *     (password-cache.ts), and a password that matches a cheap Mosquitto hash. Each new wrong password costs a full
- *     hash. If a user is refused because the queue is full, the fast paths are disabled for that user. Otherwise an
- *     attacker could guess faster than the queue allows.
+ *     hash. If a check is skipped, because the queue is full or the client has left, the fast paths are disabled for
+ *     that user. Otherwise an attacker could guess faster than the queue allows.
  *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This does not
  *     weaken security: an attacker who has both the verifier and the hash would attack the cheaper one anyway. A wrong
  *     password costs both checks.
@@ -38,8 +38,8 @@ export class PasswordAuthenticator implements Authenticator {
   readonly #sources: readonly UserSource[];
   readonly #passwordCache = new PasswordCache();
   /**
-   * Users for whom the fast check of a cheap hash is disabled. A user is added when a login is refused because the
-   * queue is full, since that guess did not cost a full hash. A successful full check removes the user.
+   * Users for whom the fast check of a cheap hash is disabled. A user is added when a check is skipped,
+   * since that guess did not cost a full hash. A successful full check removes the user.
    */
   readonly #guessed = new Set<string>();
   readonly #queue: LoginQueue;
@@ -57,11 +57,11 @@ export class PasswordAuthenticator implements Authenticator {
     return this.#sources.some(({ hasHadUsers }) => hasHadUsers === true);
   }
 
-  authenticate({ username, password }: Credentials): Authentication | Promise<Authentication> {
-    return !username || this.hasNoUsers ? { kind: 'unknown' } : this.#check(username, password);
+  authenticate({ username, password, isAbandoned }: Credentials): Authentication | Promise<Authentication> {
+    return !username || this.hasNoUsers ? { kind: 'unknown' } : this.#check(username, password, isAbandoned);
   }
 
-  async #check(username: string, password: Buffer | undefined): Promise<Authentication> {
+  async #check(username: string, password: Buffer | undefined, isAbandoned?: () => boolean): Promise<Authentication> {
     const source = this.#sources.find((one) => one.hashOf(username) !== undefined);
     const known = source?.hashOf(username);
     const given = password ?? Buffer.alloc(0);
@@ -81,10 +81,13 @@ export class PasswordAuthenticator implements Authenticator {
       known ?? DUMMY_HASH,
       (scram ?? DUMMY_VERIFIER).storedKey,
     );
-    const outcome = await this.#queue.check(attempt, () => matchesEither(given, known, scram));
+    const outcome = await this.#queue.check(attempt, () => matchesEither(given, known, scram), isAbandoned);
     if (outcome === 'late') {
-      this.#passwordCache.forget(username);
-      if (known !== undefined) this.#guessed.add(username);
+      // A password that another connection has verified meanwhile is no guess, and must stay cached for the retry.
+      if (!this.#passwordCache.has(username, given, known ?? DUMMY_HASH)) {
+        this.#passwordCache.forget(username);
+        if (known !== undefined) this.#guessed.add(username);
+      }
       return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many concurrent authentications' };
     }
     if (known === undefined) return { kind: 'unknown' };

@@ -104,7 +104,7 @@ export class PolicyPermissions implements CurrentPermissions {
     this.#checks = deps && {
       rules: checkWith(() => ruled, deps),
       local: checkWith(() => this.#authorizer, deps),
-      http: http && checkWith(() => ({ maySubscribe: (client, filter) => http.recheck(client, filter) }), deps),
+      http: http && checkWithService(http),
     };
   }
 
@@ -186,6 +186,14 @@ function checkWith(authorizer: () => Pick<Authorizer, 'maySubscribe'>, deps: Asy
     } catch {
       return 'undecided';
     }
+  };
+}
+
+/** The HTTP authorizer bounds its own waits. Another timeout would discard answers that are on their way. */
+function checkWithService(http: Pick<HttpAuthorizer, 'recheck'>): SubscriptionCheck {
+  return (client, topicFilter) => {
+    const verdict = isBridge(client.clientId) ? 'allow' : http.recheck(client, topicFilter);
+    return typeof verdict === 'string' ? verdict : verdict.catch((): Decision => 'undecided');
   };
 }
 

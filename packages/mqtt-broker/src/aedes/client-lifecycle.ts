@@ -77,7 +77,7 @@ export class ClientLifecycle implements TrackedClient {
     if (answer !== true) return this.#refuse(answer, 'not authorized');
     const result: Authentication = proved
       ? { kind: 'accepted', ...proved }
-      : await this.#builtIn(credentialsOf(connect, this.#connection.peer));
+      : await this.#builtIn(credentialsOf(connect, this.#connection));
     const isNamedByHandler = result.kind === 'accepted' && this.#client.broker.hasHandler('authenticate');
     return isNamedByHandler ? { ...result, username: result.username ?? connect.username } : result;
   }
@@ -99,7 +99,7 @@ export class ClientLifecycle implements TrackedClient {
         return this.#refuseInvalid('authenticate', new TypeError('client.username must be a non-empty string'));
       },
     };
-    return await this.#builtIn(credentialsOf(connect, this.#connection.peer), handler);
+    return await this.#builtIn(credentialsOf(connect, this.#connection), handler);
   }
 
   #callAuthenticate({ username, password }: ConnectPacket): Promise<true | Error | undefined> {

@@ -388,10 +388,10 @@ async function openBroker(
 
   // The authentication methods of `access`, then those of `hooks`.
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
-  const configured = both(reserved, access.authorizer);
   // Authorizes a request, and denies it after an error or a timeout. A bridge gets its own.
   const authorizer = new FailClosedAuthorizer({
-    authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
+    builtIn: both(reserved, access.authorizer),
+    authorizer: hooks.authorizer,
     clock,
     logger,
     timeoutMs: permissionTimeoutMs,

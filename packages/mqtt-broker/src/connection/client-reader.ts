@@ -96,6 +96,11 @@ export class ClientReader implements ClientIdentity {
     return this.#closed.signal;
   }
 
+  /** @internal */
+  get hasEnded(): boolean {
+    return this.signal.aborted;
+  }
+
   /** The challenge-response methods that have users, such as SCRAM-SHA-256. */
   get exchangeMethods(): string[] {
     const methods = [...this.#deps.connections.enhanced(this.peer).values()];
@@ -140,7 +145,7 @@ export class ClientReader implements ClientIdentity {
     this.#tracked = extension.current?.track(this as ClientIdentity as ExtendedConnection);
     const extended = await this.#tracked?.authenticate(connect, proved);
     if (extended === undefined && proved !== undefined) return proved;
-    const result = extended?.result ?? (await authenticate(credentialsOf(connect, this.peer)));
+    const result = extended?.result ?? (await authenticate(credentialsOf(connect, this)));
     this.clientId = extended?.modified?.clientId ?? this.clientId;
     if (result.kind !== 'accepted') throw refused(result.why ?? 'unknown', result.kind === 'refused' ? result : {});
     return result;

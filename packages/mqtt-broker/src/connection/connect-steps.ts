@@ -153,9 +153,7 @@ export class ConnectSteps {
     const generation = revocations?.generation ?? 0;
     const connect = { ...this.#connect, password };
     const extended = await owner.tracked?.authenticate(connect, undefined);
-    const identity = identityIn(
-      extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, owner.peer))),
-    );
+    const identity = identityIn(extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, owner))));
     if (identity.username !== owner.username) throw notAuthorized('re-authentication must not change the user');
     // Such a login may come from a plug-in, which can no longer name its user.
     if (extended !== undefined && (extended.modified !== undefined || identity.expiresAtMs === undefined))
@@ -217,7 +215,7 @@ export class ConnectSteps {
     const connect = this.#connect;
     const extended = this.tracked && (await this.tracked.authenticate(connect, proved));
     if (extended === undefined && proved !== undefined) return proved;
-    const result = extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, this.#owner.peer)));
+    const result = extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, this.#owner)));
     this.#checkStillConnected();
     if (extended?.modified !== undefined) this.#continueWith(extended.modified);
     return identityIn(result);
@@ -267,6 +265,7 @@ export class ConnectSteps {
   }
 
   async #callConnectHook(): Promise<void> {
+    if (this.#owner.hasEnded) throw closedBecause(CLOSED_BEFORE_CONNACK.cause);
     const { cleanStart, keepAlive, will, properties } = this.#connect;
     const request = { cleanStart, keepAlive, will, userProperties: properties?.userProperties ?? [] };
     const decision = await this.#deps.hooks.connect(this.#owner, request);
@@ -276,6 +275,7 @@ export class ConnectSteps {
 
   /** Resolves and authorizes the will's topic in the same way as for a PUBLISH. */
   async #finalWill(written: Will): Promise<Will | undefined> {
+    this.#checkStillConnected();
     const { limits, topics } = this.#deps;
     if (written.qos > limits.maximumQoS) throw qosNotSupported(written.qos, limits.maximumQoS, 'MQTT-3.2.2-12');
     const address = topics.addressOf(written.topicName, this.#owner);

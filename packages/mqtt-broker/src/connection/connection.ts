@@ -14,6 +14,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
+import { LAST_MESSAGE_WAIT_MS_MAX } from '../access/http-authorizer.js';
 import type { WriteBufferOwner } from '../delivery/connection-write-buffer.js';
 import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
@@ -79,7 +80,7 @@ const OVER_LIMIT_MS = 2_000;
 assert(OVER_LIMIT_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'over-limit clients time out sooner');
 /** How long packets are still processed after their client has closed. Rate limits or slow storage can delay them. */
 const LAST_PACKETS_MS = 60_000;
-assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this must outlast a slow authorizer');
+assert(LAST_PACKETS_MS > LAST_MESSAGE_WAIT_MS_MAX, 'this must outlast a slow authorizer');
 
 /** How long a planned disconnect waits for storage to answer the client's messages. */
 const ANSWERS_MS_MAX = 5_000;
@@ -221,6 +222,14 @@ export class Connection
 
   get isLeaving(): boolean {
     return this.writeBuffer.closed || this.#packets.isFinishing;
+  }
+
+  get hasEnded(): boolean {
+    return this.#state.phase === 'closing' || this.#state.phase === 'closed';
+  }
+
+  get hasUndecidedSubscribe(): boolean {
+    return this.#packets.hasUndecidedSubscribe;
   }
 
   get isBehind(): boolean {
@@ -427,7 +436,7 @@ export class Connection
 
   /** Handles the end of the client's input. Calls `end` once all received packets are processed. */
   #finish(end: () => void): void {
-    if (this.#state.phase === 'closing' || this.#state.phase === 'closed') return;
+    if (this.hasEnded) return;
     this.#packets.finish(end);
     // Until the client is attached, the CONNECT timeouts stay in force. #setKeepAlive() runs later, after CONNACK.
     if (!this.#packets.isFinishing || this.#state.phase !== 'attached') return;
@@ -687,8 +696,7 @@ export class Connection
 
   refuse(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : closedBecause(String(thrown));
-    const hasEnded = this.#state.phase === 'closing' || this.#state.phase === 'closed';
-    if (hasEnded && error instanceof MqttError) return; // errors after the end are irrelevant
+    if (this.hasEnded && error instanceof MqttError) return; // errors after the end are irrelevant
     const reason = error instanceof MqttError ? error.reasonCode : ReasonCode.unspecifiedError;
     const { peer, clientId } = this;
     if (reason === ReasonCode.packetTooLarge)

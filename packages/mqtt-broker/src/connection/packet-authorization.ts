@@ -7,6 +7,7 @@ import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
+import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Checked } from './aedes-extension-point.js';
@@ -23,6 +24,8 @@ export interface AuthorizedRequest {
   readonly request: SubscriptionRequest;
   /** The authorizer's decision, or `invalid` if the rewrite rules produce no valid filter. */
   readonly answer: Decision | 'invalid';
+  /** Whether it is undecided only because it has had no turn at the HTTP authorizer. */
+  readonly isBusy?: boolean;
 }
 
 export function mayPublish(
@@ -82,13 +85,16 @@ export function maySubscribe(
   { asked, changed }: { readonly asked: SubscriptionRequest; readonly changed: Changed<SubscriptionRequest> },
 ): AuthorizedRequest | Promise<AuthorizedRequest> {
   if (typeof changed === 'string') return { request: asked, answer: changed };
+  let isBusy = false;
   const authorize = (request: SubscriptionRequest): Checked<SubscriptionRequest> => {
     const read = (decision: Decision) => (decision === 'allow' ? request : decision);
-    const decision = authorizer.maySubscribe(client, request);
+    const decision = authorizer.maySubscribe(client, request, () => {
+      isBusy = true;
+    });
     return typeof decision === 'string' ? read(decision) : decision.then(read);
   };
   const judged = (outcome: Changed<SubscriptionRequest>): AuthorizedRequest => {
-    if (typeof outcome === 'string') return { request: changed, answer: outcome };
+    if (typeof outcome === 'string') return { request: changed, answer: outcome, isBusy };
     const isSameFilter = outcome.topicFilter === asked.topicFilter;
     return { request: isSameFilter ? outcome : { ...outcome, requestedFilter: asked.topicFilter }, answer: 'allow' };
   };
@@ -119,6 +125,14 @@ export async function reauthorizedAsync(
   const { request, answer } = authorized;
   if (answer !== 'allow' || permissions.checks === undefined) return reauthorized(permissions, client, authorized);
   return { request, answer: await permissions.checks.local(client, withoutPrefix(request.topicFilter), request) };
+}
+
+/** Returns whether an overload has cost the client a filter that its session does not hold. */
+export function missesFilter(link: LinkToSession, judged: readonly AuthorizedRequest[]): boolean {
+  const busy = judged.filter(({ isBusy }) => isBusy);
+  if (busy.length === 0) return false;
+  const held = new Set(link.subscriptions?.().flatMap((one) => [one.topicFilter, one.requestedFilter]));
+  return busy.some(({ request }) => !held.has(request.topicFilter));
 }
 
 /** Returns the reason code for a rejected subscription, or undefined if it is allowed. */

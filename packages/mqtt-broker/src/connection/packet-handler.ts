@@ -45,6 +45,7 @@ import {
   type AuthorizedRequest,
   authorizeSubscription,
   mayPublish,
+  missesFilter,
   type PublishVerdict,
   reauthorized,
   reauthorizedAsync,
@@ -132,6 +133,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #aliases: TopicAliases | undefined;
   /** Set while the remaining packets of a closed client are being processed. */
   #onServed: (() => void) | undefined;
+  /** See SessionPort. */
+  hasUndecidedSubscribe = false;
   /** Set from CONNACK until the connection ends. */
   link: LinkToSession | undefined;
 
@@ -713,13 +716,20 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       }
       return all;
     };
-    if (!(judged instanceof Promise)) this.#subscribe(link, packet, judged);
-    else
-      this.#afterPermission(judged.then(recheck), (live, all) => {
-        // After a further change, only synchronous verdicts apply, so that repeated changes cannot block a client.
-        const isStale = permissions !== undefined && permissions.changes !== asOf;
-        this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(permissions, this.#owner, one)) : all);
-      });
+    if (!(judged instanceof Promise)) {
+      this.#subscribe(link, packet, judged);
+      return;
+    }
+    this.hasUndecidedSubscribe = permissions?.checks?.http !== undefined;
+    this.#afterPermission(judged.then(recheck), (live, all) => {
+      this.hasUndecidedSubscribe = missesFilter(live, all);
+      // Few clients repeat a rejected SUBSCRIBE, but all reconnect. One that has closed may have sent further packets.
+      if (this.hasUndecidedSubscribe && !this.isFinishing)
+        return this.#owner.disconnect(ReasonCode.serverBusy, 'broker', NO_TURN);
+      // After a further change, only synchronous verdicts apply, so that repeated changes cannot block a client.
+      const isStale = permissions !== undefined && permissions.changes !== asOf;
+      this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(permissions, this.#owner, one)) : all);
+    });
   }
 
   /**
@@ -786,4 +796,5 @@ interface AuthorizedPublish {
   readonly delaySeconds: number | undefined;
 }
 
+const NO_TURN = 'the authorizer is busy: the client must subscribe again';
 const NO_FILTER = 'the rewrite rule produces no valid topic filter for this client';

@@ -454,13 +454,15 @@ export class SessionLifecycle {
     // handles the same case after a crash.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
+    // After Session Present, a client would also assume that its unanswered SUBSCRIBE has taken effect.
+    const mustResubscribe = link.port.hasUndecidedSubscribe === true && session.isUnused;
     this.#dropLink(link, reason);
     if (reason.kind === 'disconnect') {
       session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
       if (reason.sessionExpirySeconds !== undefined) session.requestedExpirySeconds = undefined;
       if (!reason.keepsWill) this.#wills.discard(session); // [MQTT-3.14.4-3]
     }
-    if (isOver(session) || isUntold) {
+    if (isOver(session) || isUntold || mustResubscribe) {
       await this.#expire(session, link);
       return;
     }

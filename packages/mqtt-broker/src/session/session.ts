@@ -221,6 +221,13 @@ export class Session implements Consumer {
     return this.#incoming !== undefined && this.#incoming.size > 0;
   }
 
+  /** Whether the session is in its first connection, and has no state that its end would delete or change. */
+  get isUnused(): boolean {
+    const hasMessages = this.hasIncoming || this.delivery.inflight > 0;
+    const hasDelayedWill = (this.will?.will.properties?.willDelayInterval ?? 0) > 0;
+    return this.epoch === this.born && this.#lastNumber === -1 && !hasMessages && !hasDelayedWill;
+  }
+
   get writer(): SessionRecordWriter {
     this.#writer ??= this.#makeWriter?.(this);
     assert(this.#writer, 'a session must have a writer');

@@ -163,7 +163,7 @@ const httpAuthorizer = z
     ),
     max_at_once: setting(
       z.int().min(1).max(4096).prefault(64),
-      'The maximum number of requests in flight. Up to 4,096 more are queued. Further requests are treated as timed out, not as denied.',
+      'The maximum number of requests in flight. Others wait for their turn (docs/reference/authentication.md).',
     ),
   })
   .prefault({});
