@@ -181,6 +181,16 @@ describe('A busy HTTP authorizer', () => {
     }
   });
 
+  it('is asked again about a filter after one timeout', async () => {
+    await using broker = await start();
+    broker.service.hangs = true;
+    const suback = (await broker.connect()).subscribe('t');
+    await broker.wait(1);
+    broker.service.hangs = false;
+    await broker.wait(3);
+    expect((await suback).reasonCodes).toEqual([0]);
+  });
+
   it('that stops answering rejects the queued subscriptions, and is reported as failing', async () => {
     await using broker = await start();
     await broker.occupy(30);

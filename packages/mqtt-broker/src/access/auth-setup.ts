@@ -43,6 +43,8 @@ export interface AccessDeps {
   readonly permissionTimeoutMs: number;
   /** Timeout from CONNECT to CONNACK, in milliseconds. */
   readonly admissionTimeoutMs: number;
+  /** @internal */
+  readonly memoryLimitBytes?: number | undefined;
   readonly listeners?: readonly Pick<ListenerOptions, 'name' | 'auth'>[];
 }
 
@@ -128,10 +130,11 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const parse = configuredRuleParser(options);
   aclOptions.shareRules?.forEach(parse);
   const acl = new Acl([], aclOptions);
-  const { meta, tenant, clock, logger, metrics, onProgress, permissionTimeoutMs } = deps;
+  const { meta, tenant, clock, logger, metrics, onProgress, permissionTimeoutMs, memoryLimitBytes } = deps;
   warnOfUncheckedUsers(options, logger);
   const inTime = { setting: 'acl.http', timeoutMsMax: permissionTimeoutMs, logger };
-  const httpAuthorizer = http && new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics, permissionTimeoutMs });
+  const httpAuthorizer =
+    http && new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics, permissionTimeoutMs, memoryLimitBytes });
   const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
   const listeners: (() => void)[] = [];
   const warnings = trackWarnings(acl, deps);

@@ -31,6 +31,8 @@ export class AuthorizerBusyError extends MqttError {
 interface AuthorizerQueueDeps {
   readonly clock: Clock;
   readonly concurrencyMax: number;
+  /** No caller joins beyond this many requests of its kind. One that has joined may add up to twice as many. */
+  readonly queuedMax: number;
   /** A service that has answered nothing for this long is down, so waiting for it is futile. */
   readonly silenceMsMax: number;
   /** Called repeatedly while requests wait for long. */
@@ -48,8 +50,7 @@ interface Entry {
 /** Messages have the shortest deadline, so they get at least half of the service. */
 const SCHEDULE: readonly Lane[] = ['publish', 'subscribe', 'publish', 'served', 'publish', 'recheck'];
 const SERVED_MAX = 16;
-/** No caller joins beyond this many requests. One that has joined may add filters, up to twice as many. */
-const QUEUED_MAX = { publish: 100_000, subscribe: 100_000, recheck: 512 } as const;
+const RECHECKS_MAX = 512;
 export const SWEEP_MS = 250;
 const LONG_WAIT_MS = 1000;
 
@@ -65,6 +66,8 @@ export class AuthorizerQueue {
   #position = 0;
   #inFlight = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
+  /** The sweeps since the last answer. Unlike the clock, they omit a stall of this process, which reads no answers. */
+  #silentSweeps = 0;
   #sweep: Timer | undefined;
 
   constructor(deps: AuthorizerQueueDeps) {
@@ -83,7 +86,8 @@ export class AuthorizerQueue {
     if (caller.waitMsMax() === 0) return Promise.reject(new AuthorizerBusyError('the client has left'));
     const hasHadTurn = kind === 'subscribe' && (isRetry || this.#lanes.served.has(caller.key));
     const lane = this.#lanes[hasHadTurn ? 'served' : kind];
-    if (this.#queued[kind] >= QUEUED_MAX[kind] * (hasHadTurn || lane.has(caller.key) ? 2 : 1))
+    const queuedMax = kind === 'recheck' ? RECHECKS_MAX : this.#deps.queuedMax;
+    if (this.#queued[kind] >= queuedMax * (hasHadTurn || lane.has(caller.key) ? 2 : 1))
       return Promise.reject(new AuthorizerBusyError(`${this.#queued[kind]} requests are queued`));
     const entry = lane.get(caller.key) ?? { caller, kind, requests: [], sent: 0 };
     lane.set(caller.key, entry);
@@ -96,7 +100,10 @@ export class AuthorizerQueue {
   release(outcome: 'answered' | 'failed'): void {
     assert(this.#inFlight > 0, 'only an acquired slot can be released');
     const nowMs = this.#deps.clock.now();
-    if (outcome === 'answered') this.#answeredMs = nowMs;
+    if (outcome === 'answered') {
+      this.#answeredMs = nowMs;
+      this.#silentSweeps = 0;
+    }
     // `served` may turn out to hold only callers that have left, so the other lanes get a second look.
     for (let left = 2 * SCHEDULE.length; left > 0; left--) {
       const lane = at(SCHEDULE, this.#position);
@@ -132,6 +139,7 @@ export class AuthorizerQueue {
     this.#sweep ??= clock.setTimer(SWEEP_MS, () => {
       const nowMs = clock.now();
       let oldestMs = nowMs;
+      this.#silentSweeps++;
       for (const lane of new Set(SCHEDULE))
         for (const entry of this.#lanes[lane].values()) {
           oldestMs = Math.min(oldestMs, entry.caller.sinceMs);
@@ -147,8 +155,9 @@ export class AuthorizerQueue {
   #expire(lane: Lane, { caller, kind, requests, sent }: Entry, nowMs: number): boolean {
     const { silenceMsMax } = this.#deps;
     const waitMsMax = caller.waitMsMax();
-    const isDown = nowMs - Math.max(caller.sinceMs, this.#answeredMs) >= silenceMsMax;
+    const isSilent = nowMs - Math.max(caller.sinceMs, this.#answeredMs) >= silenceMsMax;
     const isLate = lane === 'served' ? waitMsMax === 0 : nowMs - caller.sinceMs >= waitMsMax;
+    const isDown = isSilent && (isLate || this.#silentSweeps * SWEEP_MS >= silenceMsMax);
     if (!isDown && !isLate) return false;
     const error = isDown
       ? new MqttError('NOT_AUTHORIZED', `the service has answered no request for ${silenceMsMax} ms`)

@@ -13,7 +13,7 @@
 //   - At most `concurrencyMax` requests are in flight, and others wait (authorizer-queue.ts). Identical ones are merged.
 
 import { assert } from '@robustmq/stdx/assert';
-import { MiB } from '@robustmq/stdx/byte-size';
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
@@ -52,6 +52,7 @@ export interface HttpAuthorizerDeps {
   readonly clock: Clock;
   readonly metrics: MetricsRegistry;
   readonly permissionTimeoutMs?: number;
+  readonly memoryLimitBytes?: number | undefined;
 }
 
 /** A client, with the state of its MQTT connection if it has one. */
@@ -76,7 +77,7 @@ interface CachedVerdict {
 }
 
 const TIMEOUT_MS = 2000;
-/** Retry delays that cover a brief restart of the service. No retry starts after `timeoutMs` has passed. */
+/** Retry delays that cover a brief restart of the service, within `timeoutMs`. */
 const RETRY_PAUSES_MS = [100, 400];
 assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retry must fit in the permission timeout');
 /**
@@ -85,6 +86,9 @@ assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retr
  */
 const MESSAGE_RETRY = { pausesMs: [100, 400, 1000, 1000, 1500], withinMs: 4500 } as const;
 assert(MESSAGE_RETRY.withinMs < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'retries must fit in the timeout');
+const QUEUED_MAX = 100_000;
+/** A queued filter takes about 3 KiB, so a full queue takes a fifth of the memory. */
+const MEMORY_BYTES_PER_QUEUED = 16 * KiB;
 /** Few clients repeat a SUBSCRIBE, so it waits much longer than a message. */
 const SUBSCRIBE_WAIT_MS_MAX = 60_000;
 /** A client that has closed its connection may never resend its message. */
@@ -128,7 +132,17 @@ export class HttpAuthorizer implements Authorizer {
     this.#cacheMs = cacheMs;
     this.#permissionTimeoutMs = permissionTimeoutMs;
     const onOverload = (): void => this.#http.health.overloaded(OVERLOADED);
-    this.#queue = new AuthorizerQueue({ clock, concurrencyMax, silenceMsMax: permissionTimeoutMs, onOverload });
+    const queuedMax = Math.min(
+      QUEUED_MAX,
+      (deps.memoryLimitBytes ?? Number.POSITIVE_INFINITY) / MEMORY_BYTES_PER_QUEUED,
+    );
+    this.#queue = new AuthorizerQueue({
+      clock,
+      concurrencyMax,
+      queuedMax,
+      silenceMsMax: permissionTimeoutMs,
+      onOverload,
+    });
     this.#deps = deps;
     registerHttpAuthorizerMetrics(deps.metrics, this.#outcomes);
   }
@@ -201,12 +215,14 @@ export class HttpAuthorizer implements Authorizer {
     const { kind, qos } = question;
     const { pausesMs, withinMs } = qos > 0 ? MESSAGE_RETRY : { pausesMs: RETRY_PAUSES_MS, withinMs: this.#timeoutMs };
     const untilMs = clock.now() + Math.min(withinMs, this.#permissionTimeoutMs);
-    for (const pauseMs of pausesMs) {
+    for (const [attempt, pauseMs] of pausesMs.entries()) {
       try {
         return await this.#send(question);
       } catch (error) {
         const isRetryable = error instanceof ServiceError && (error.isTransient || qos > 0);
-        if (!isRetryable || clock.now() + pauseMs >= untilMs) throw error;
+        // One timeout shows no outage, and a rejected SUBSCRIBE is seldom repeated.
+        const hasTime = clock.now() + pauseMs < untilMs || (kind === 'subscribe' && attempt === 0);
+        if (!isRetryable || !hasTime) throw error;
       }
       await pause(clock, pauseMs);
       await this.#queue.acquire(kind, caller, { isRetry: true });

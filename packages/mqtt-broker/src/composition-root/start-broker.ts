@@ -307,6 +307,7 @@ async function openBroker(
     metrics,
     listeners,
     permissionTimeoutMs,
+    memoryLimitBytes: deps.memoryLimitBytes ?? systemMemoryLimitBytes(),
     admissionTimeoutMs: limits.admissionTimeoutMs,
     onProgress,
   });
