@@ -27,6 +27,8 @@ const ENVIRONMENT = {
   GOGC: '400', // tsc and esbuild are Go programs, and need a quarter less CPU time with fewer garbage collections
   TURBO_TELEMETRY_DISABLED: '1',
   DO_NOT_TRACK: '1',
+  // If it is set, the tests of the last release's names and responses would overwrite their recordings, and pass.
+  RELEASE: undefined,
 };
 
 const args = process.argv.slice(2);
