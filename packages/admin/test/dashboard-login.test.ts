@@ -76,6 +76,20 @@ it.each([
   });
 });
 
+it.each([
+  ['GET', [true], 'QUOTA_EXCEEDED'],
+  ['GET', [true, false], 'INVALID_CREDENTIALS'],
+  ['DELETE', [true], 'INVALID_CREDENTIALS'],
+])('a password is hashed only if it is needed: %s requests that are closed %j get %s', async (method, closed, code) => {
+  const clock = new ManualClock();
+  const logins = () => new LoginSessions(createMemoryMeta({ clock }), clock);
+  const { identify } = createLoginApi({ config: loadConfig({ set: [] }).config, clock, logins });
+  const headers = { authorization: `Basic ${btoa('ann:x')}` };
+  const requests = closed.map((destroyed) => ({ method, headers, socket: { remoteAddress: '127.0.0.1', destroyed } }));
+  const results = await Promise.allSettled(requests.map((one) => identify(one as unknown as IncomingMessage)));
+  expect(results).toMatchObject(closed.map(() => ({ reason: { code } })));
+});
+
 it('a node without a token accepts no bearer token', async () => {
   const { config } = loadConfig({ set: ['http.open=["health"]'] });
   const refuses = protectedRoutes({ config, token: undefined, identify: async () => undefined });

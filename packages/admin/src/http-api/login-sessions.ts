@@ -123,16 +123,13 @@ export class LoginSessions {
   }
 
   /** Returns the user, or undefined if the name or password is wrong. Errors: ROLE_REQUIRED; MetaError. */
-  async userWith({
-    name,
-    password,
-  }: {
-    readonly name: string;
-    readonly password: string;
-  }): Promise<Identity | undefined> {
+  async userWith(
+    { name, password }: { readonly name: string; readonly password: string },
+    isAbandoned: () => boolean = () => false,
+  ): Promise<Identity | undefined> {
     // Read first, so that a concurrent password change ends this login.
     const { role, passwordId } = (await this.#users.loginOf(name)) ?? {};
-    if (!(await this.#users.verifyPassword(name, password))) return undefined;
+    if (!(await this.#users.verifyPasswordUnless(isAbandoned, name, password))) return undefined;
     if (role !== undefined) return { name, role, passwordId, username: name };
     throw new OperationError('ROLE_REQUIRED', `The password is correct, but ${name} has no dashboard role.`, {
       hint: 'Assign a role on any node: robust-server users add NAME --role view',

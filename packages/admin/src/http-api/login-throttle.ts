@@ -17,6 +17,7 @@ const KNOWN_LOGINS_MAX = 1000;
 const NAME_CHARACTERS_MAX = 1024;
 
 type Check = () => Promise<Identity | undefined>;
+type HasLeft = () => boolean;
 
 interface Limit {
   readonly limiter: RateLimiter;
@@ -31,7 +32,7 @@ export class LoginThrottle {
   /** Pairs of account and address with a successful login, oldest first. PER_ADDRESS does not apply to them. */
   readonly #knownLogins = new Set<string>();
   /** Checks in flight. Concurrent requests with the same password count as one attempt. */
-  readonly #inFlight = new Map<string, ReturnType<Check>>();
+  readonly #inFlight = new Map<string, { readonly result: ReturnType<Check>; readonly callers: HasLeft[] }>();
 
   constructor(clock: Clock) {
     this.#accounts = new RateLimiter(clock, PER_ACCOUNT);
@@ -39,17 +40,27 @@ export class LoginThrottle {
   }
 
   /** Runs `check`, which resolves to undefined for a wrong login. Errors: TOO_MANY_REQUESTS; those of `check`. */
-  attempt(address: string, given: LoginRequest, check: Check): ReturnType<Check> {
+  attempt(
+    address: string,
+    given: LoginRequest,
+    check: (haveAllLeft: HasLeft) => ReturnType<Check>,
+    hasLeft: HasLeft = () => false,
+  ): ReturnType<Check> {
     if ('code' in given) {
       const detail = `${PER_ACCOUNT.times} invalid login URLs were used from your address.`;
-      return counted([{ limiter: this.#accounts, key: address, detail }], check);
+      return counted([{ limiter: this.#accounts, key: address, detail }], () => check(hasLeft));
     }
     const key = JSON.stringify([address, given.name, given.password]);
-    const attempt =
-      this.#inFlight.get(key) ??
-      this.#tryPassword(address, given.name, check).finally(() => this.#inFlight.delete(key));
-    this.#inFlight.set(key, attempt);
-    return attempt;
+    const shared = this.#inFlight.get(key);
+    if (shared !== undefined) {
+      shared.callers.push(hasLeft);
+      return shared.result;
+    }
+    const callers = [hasLeft];
+    const checkForAll: Check = () => check(() => callers.every((one) => one()));
+    const result = this.#tryPassword(address, given.name, checkForAll).finally(() => this.#inFlight.delete(key));
+    this.#inFlight.set(key, { result, callers });
+    return result;
   }
 
   async #tryPassword(address: string, name: string, check: Check): ReturnType<Check> {
@@ -87,7 +98,7 @@ async function counted(limits: readonly Limit[], check: Check): ReturnType<Check
     if (identity !== undefined) refund();
     return identity;
   } catch (error) {
-    // If the password hashing queue is full, the attempt counts as failed. A cached correct password needs no hashing,
+    // If the password was not hashed, the attempt counts as failed. A cached correct password needs no hashing,
     // so the error reveals that the guess differs from the cached password.
     if (!(error instanceof CodedError && error.code === 'QUOTA_EXCEEDED')) refund();
     throw error;

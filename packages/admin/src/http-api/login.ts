@@ -65,10 +65,14 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
   };
 
   /** Errors: ENCRYPTION_REQUIRED, TOO_MANY_REQUESTS, INVALID_CREDENTIALS, ROLE_REQUIRED; MetaError. */
-  const check = async (given: Credentials, request: IncomingMessage): Promise<Identity> => {
+  const check = async (given: Credentials, request: IncomingMessage, { isChange = false } = {}): Promise<Identity> => {
     const address = safeAddress(request);
-    const identity = await throttle.attempt(address, given, async () =>
-      'code' in given ? await logins().redeemCode(given.code) : await logins().userWith(given),
+    const identity = await throttle.attempt(
+      address,
+      given,
+      async (haveAllLeft) =>
+        'code' in given ? await logins().redeemCode(given.code) : await logins().userWith(given, haveAllLeft),
+      () => !isChange && request.socket.destroyed, // a client may request a change without waiting for the response
     );
     if (identity !== undefined) return identity;
     throw refused(given);
@@ -86,7 +90,8 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
     const token = bearerToken(request.headers);
     if (token?.startsWith(TOKEN_PREFIX)) return await checkToken(token, request);
     const basic = basicLogin(request.headers);
-    if (basic !== undefined) return await check(basic, request);
+    const isChange = request.method !== 'GET' && request.method !== 'HEAD';
+    if (basic !== undefined) return await check(basic, request, { isChange });
     const name = cookieName(config);
     const value = cookieIn(request.headers, SECURE_PREFIX + name) ?? cookieIn(request.headers, name);
     if (value !== undefined) return await logins().identityIn(value);

@@ -217,7 +217,12 @@ export class AccessStore {
    * names. Previously verified passwords are accepted immediately, because API clients send their password with every
    * request. Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
    */
-  async verifyPassword(name: string, password: string): Promise<boolean> {
+  verifyPassword(name: string, password: string): Promise<boolean> {
+    return this.verifyPasswordUnless(() => false, name, password);
+  }
+
+  /** @internal Like verifyPassword(). A check that is abandoned before its turn also fails with QUOTA_EXCEEDED. */
+  async verifyPasswordUnless(isAbandoned: () => boolean, name: string, password: string): Promise<boolean> {
     if (!Buffer.isBuffer(password)) check.string('password', password);
     const user = await this.#user(name);
     const hash = user?.hash;
@@ -225,7 +230,10 @@ export class AccessStore {
     if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
     if (user?.generated && hash !== undefined && fitsQuickHash(given, hash)) return true;
     const isWrong = user?.generated && hash?.kind === 'sha512';
-    const outcome = await httpLogins.run(() => verifyPassword(given, hash && !isWrong ? hash : DUMMY_HASH));
+    const outcome = await httpLogins.run(() => {
+      if (isAbandoned()) throw new MqttError('QUOTA_EXCEEDED', 'the client left before its password was checked');
+      return verifyPassword(given, hash && !isWrong ? hash : DUMMY_HASH);
+    });
     if (outcome !== 'equal' || hash === undefined) return false;
     this.#passwordCache.add(name, given, hash);
     return true;
