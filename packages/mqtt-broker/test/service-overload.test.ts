@@ -81,6 +81,30 @@ describe('A busy HTTP authorizer', () => {
     expect(broker.service.asked).toEqual(['other', ...received]);
   });
 
+  it('is asked about QoS 0 messages in order, although the server has not seen their clients close', async () => {
+    await using broker = await start();
+    const received: string[] = [];
+    await broker.broker.subscribe('last/+', ({ topicName }) => void received.push(topicName));
+    const topics = numbered('last', 12);
+    for (const topicName of topics) (await broker.connect({ keepAlive: 60 })).publish({ topicName });
+    await broker.wait(13);
+    expect(received).toEqual(topics);
+  });
+
+  it('serves a connected publisher during a backlog of messages from closed clients', async () => {
+    await using broker = await start();
+    for (const client of await broker.connectAll(12)) {
+      client.publish({ topicName: 'last', qos: 1 });
+      client.link.end();
+    }
+    await broker.idle();
+    const connected = await broker.connect();
+    connected.publish({ topicName: 't', qos: 1 });
+    await broker.wait(14);
+    expect(connected.take()).toMatchObject([{ type: 'puback' }]);
+    expect(broker.service.asked).toHaveLength(13);
+  });
+
   it('lets a SUBSCRIBE wait, keeps its turn for a retry, and reports a denial or a failed hook', async () => {
     const maySubscribe = (_: unknown, filter: string) =>
       filter === 'hook' ? Promise.reject(new Error('broken')) : ('allow' as const);

@@ -3,6 +3,7 @@
 //   - Only the wait for a turn has a deadline. A request that has been sent gets its whole timeout.
 //   - The filters of a SUBSCRIBE share one turn, because the answers to only some of them would be wasted.
 //   - A few SUBSCRIBE packets are served together, so that a large one does not block the others.
+//   - Messages with a long deadline wait apart. In one line, their backlog would make all other messages late.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -10,8 +11,11 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MqttError } from '../protocol/errors.js';
 
 export type RequestKind = 'publish' | 'subscribe' | 'recheck';
-/** `served` holds the callers that have had their turn, and have further requests. */
-type Lane = RequestKind | 'served';
+/**
+ * `served` holds the callers that have had their turn, and have further requests. `patient` holds the messages that may
+ * wait for longer than `silenceMsMax`.
+ */
+type Lane = RequestKind | 'served' | 'patient';
 
 export interface Caller {
   /** Requests with the same key share a turn. */
@@ -48,7 +52,11 @@ interface Entry {
 }
 
 /** Messages have the shortest deadline, so they get at least half of the service. */
-const SCHEDULE: readonly Lane[] = ['publish', 'subscribe', 'publish', 'served', 'publish', 'recheck'];
+const SCHEDULE: readonly Lane[] = (['subscribe', 'served', 'recheck'] as const).flatMap((lane): Lane[] => [
+  'publish',
+  'patient',
+  lane,
+]);
 const SERVED_MAX = 16;
 const RECHECKS_MAX = 512;
 export const SWEEP_MS = 250;
@@ -61,6 +69,7 @@ export class AuthorizerQueue {
     subscribe: new Map(),
     recheck: new Map(),
     served: new Map(),
+    patient: new Map(),
   };
   readonly #queued = { publish: 0, subscribe: 0, recheck: 0 };
   #position = 0;
@@ -121,11 +130,15 @@ export class AuthorizerQueue {
   }
 
   #sendFrom(lane: Lane, nowMs: number): boolean {
-    const { served } = this.#lanes;
+    const { served, patient } = this.#lanes;
     if (lane === 'subscribe' && served.size >= SERVED_MAX) return false;
     for (const [key, entry] of this.#lanes[lane]) {
       if (this.#expire(lane, entry, nowMs) || (lane !== 'served' && served.has(key))) continue;
       this.#lanes[lane].delete(key);
+      if (lane === 'publish' && entry.caller.waitMsMax() > this.#deps.silenceMsMax) {
+        patient.set(key, entry);
+        continue;
+      }
       this.#queued[entry.kind]--;
       at(entry.requests, entry.sent++).resolve();
       if (entry.sent < entry.requests.length) served.set(key, entry);

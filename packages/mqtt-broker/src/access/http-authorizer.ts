@@ -248,11 +248,15 @@ export class HttpAuthorizer implements Authorizer {
 const actionOf = (kind: RequestKind): 'publish' | 'subscribe' => (kind === 'publish' ? kind : 'subscribe');
 
 /** Returns how long a request may wait for its turn, given the present state of its connection. */
-function waitMsMaxOf({ client, kind }: Question, standardMs: number): number {
+function waitMsMaxOf({ client, kind, qos }: Question, standardMs: number): number {
   const { hasEnded, isLeaving, keepAliveSeconds, requestedSessionExpiry } = client;
   if (hasEnded) return 0;
   if (kind === 'recheck' || keepAliveSeconds === undefined) return standardMs;
-  if (kind === 'publish') return Math.max(standardMs, isLeaving ? LAST_MESSAGE_WAIT_MS_MAX : 0);
+  if (kind === 'publish') {
+    // Nobody resends QoS 0, and an unread DISCONNECT hides the close. But a client that stays needs its pings answered.
+    const openMs = qos === 0 ? Math.min(LAST_MESSAGE_WAIT_MS_MAX, keepAliveSeconds * 500) : 0;
+    return Math.max(standardMs, isLeaving ? LAST_MESSAGE_WAIT_MS_MAX : openMs);
+  }
   // Only a persistent session still needs the subscription, and the client's last messages and will wait behind it.
   if (isLeaving) return requestedSessionExpiry === 0 ? 0 : standardMs;
   // The client's pings wait behind its SUBSCRIBE, so it gives up soon after one keep alive.
