@@ -1,0 +1,11 @@
+// The time that a deadline allows for sending data over a slow link.
+
+/** The minimum rate. A peer that is slower cannot be distinguished from one that is down. */
+const BYTES_PER_SECOND_MIN = 1024;
+/** A fixed timeout covers this much, so that small messages do not delay the detection of a dead peer. */
+export const SMALL_TRANSFER_BYTES: number = 16 * 1024;
+
+/** The milliseconds to add to a fixed timeout while `bytes` are in flight: one second per KiB beyond 16 KiB. */
+export function extraTransferMs(bytes: number): number {
+  return Math.ceil(Math.max(0, bytes - SMALL_TRANSFER_BYTES) / BYTES_PER_SECOND_MIN) * 1000;
+}
