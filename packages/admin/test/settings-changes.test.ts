@@ -3,6 +3,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { healthProblems } from '@robustmq/roles';
 import { ConfiguredServer, type Services, startServices } from './configured-server.js';
 
 let services: Services;
@@ -62,7 +63,7 @@ it('holds back new rules with the stricter default that they were written for', 
   expect((await server.run('status')).text).not.toMatch(/held back/);
 });
 
-it('holds back only the rule and the quota that use a new claim', async () => {
+it('adds a claim to a running login, and holds back only the quota that uses it', async () => {
   await using server = await ConfiguredServer.start({
     ...services.jwt,
     ...rules('allow all acme/in', 'allow all old'),
@@ -75,7 +76,8 @@ it('holds back only the rule and the quota that use a new claim', async () => {
     ...rules(`allow all \${claim.tenant}/in`, 'allow all new'),
     quotas: { tenants: { per: 'claim.tenant', max_sessions: 5 }, users: { max_sessions: 5 } },
   });
-  expect(await server.run('reload')).toEqual(result(0, /restart required: .*mqtt.acl.rules, quotas.tenants/));
+  expect(await server.run('reload')).toEqual(result(0, /applied: mqtt.auth.jwt.claims, mqtt.acl.rules/));
+  expect(await server.run('reload')).toEqual(result(0, /restart required: quotas.tenants/));
   expect([await readable(), Object.keys(server.node.config.quotas)]).toEqual([['acme/in', 'new'], ['users']]);
 });
 
@@ -101,10 +103,10 @@ it('keeps the queue of a client that is anonymous only until the first login run
   publisher.publish({ topicName: 'to/ann', payload: 'kept', qos: 1 });
   await publisher.receive('puback');
 
-  await server.apply({ ...services.jwt, ...rules(`allow all to/\${username}`) });
+  const applied = await server.apply({ ...services.jwt, ...rules(`allow all to/\${username}`) }, '');
+  expect([applied.outcome, /would delete/.test(applied.text)]).toEqual([0, false]);
   expect(await server.run('reload')).toEqual(result(0));
-  expect(await server.readable(['to/ann', 'other'])).toEqual([]);
-  expect(await server.readable(['to/ann', 'to/bob'], login)).toEqual(['to/ann']);
+  await expect(server.readable(['to/ann'], login)).rejects.toThrow();
   const early = server.open();
   await expect(early.connect(device)).rejects.toThrow('was closed');
 
@@ -112,6 +114,63 @@ it('keeps the queue of a client that is anonymous only until the first login run
   const late = server.open();
   expect(await late.connect(session)).toMatchObject({ sessionPresent: true });
   expect(String((await late.receive('publish')).payload)).toBe('kept');
+});
+
+it('corrects a mistyped list claim without a restart', async () => {
+  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all a') });
+  for (const name of ['gruops', 'groups'])
+    await server.apply({
+      ...services.jwt,
+      'mqtt.auth.jwt.claims': [name],
+      'mqtt.auth.jwt.list_claims': [name],
+      ...rules(`allow all \${claim.${name}}`),
+    });
+  expect(await server.readable(['a', 'b', 'c'], services.login('ann', { groups: ['a', 'b'] }))).toEqual(['a', 'b']);
+});
+
+it('asks a terminal before it keeps clients out, and reports them until the rules are restored', async () => {
+  await using server = await ConfiguredServer.start();
+  const device = server.open();
+  await device.connect({ clientId: 'device', ...services.login('ann', {}) });
+  await device.subscribe('to/ann', { qos: 1 });
+  server.write({ ...services.jwt, ...rules(`allow all to/\${username}`) });
+  const named = result(0, /disconnects 1 client of node 1 \(device\) until you restart/);
+  expect(await server.run('reload --dry-run')).toEqual(named);
+  expect(await server.run('reload', { isTerminal: true, input: 'n\n' })).toEqual(result('DECLINED'));
+  expect(await server.run('reload')).toEqual(named);
+  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
+  const problems = async () => healthProblems(await server.node.health.report());
+  expect(await problems()).toEqual([expect.stringMatching(/restart this broker, or restore the previous rules/)]);
+  server.write(services.jwt);
+  await server.run('reload');
+  expect([await problems(), await server.readable(['to/ann'])]).toEqual([[], ['to/ann']]);
+});
+
+it('judges by the sent name before the first password login, except for the consumers of a queue', async () => {
+  await using server = await ConfiguredServer.start(rules('allow all to/#'));
+  const guest = server.open();
+  await guest.connect({ clientId: 'guest', username: 'guest' });
+  await guest.subscribe('to/all');
+  const file = {
+    'mqtt.auth.password_file': services.passwordFile,
+    'queues.jobs': { filter: 'to/ann', consumers: ['ann'] },
+    ...rules('deny all user=guest #', 'allow all to/all', `allow all +/\${username}`),
+  };
+  expect(await server.apply(file, '')).toEqual(result(0, /guest would no longer be allowed to read to.all/));
+  expect(await server.run('reload')).toEqual(result(0, /names are not verified until the restart/));
+  expect(await server.readable(['to/ann', 'to/bob', 'new/ann'], { username: 'ann' })).toEqual(['to/ann']);
+  await expect(server.readable(['$share/jobs/to/ann'], { username: 'ann' })).rejects.toThrow();
+});
+
+it('keeps a subscription whose grant waits again', async () => {
+  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
+  const file = { ...services.jwt, 'mqtt.auth.anonymous': 'nowhere', ...rules('allow all old', 'allow all new') };
+  expect(await server.apply(file, '')).toEqual(result(0, /grants for anonymous clients await the restart/));
+  const device = server.open();
+  await device.connect(services.login('ann', {}));
+  await device.subscribe('#', { qos: 1 });
+  expect(await server.apply({ ...file, 'mqtt.auth.jwt.issuer': 'one' }, '')).toEqual(result(0, /disconnects 1 client/));
+  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
 });
 
 it('fails one reload for an edit that the stored file overrides, and warns of it afterwards', async () => {

@@ -12,14 +12,15 @@ import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { AclDefault } from './access/acl.js';
 import { claimsIn } from './access/acl-rule.js';
 import { storedRuleWarnings } from './access/acl-rule-warnings.js';
-import type { RuleBound } from './access/auth-options.js';
+import type { LoginClaims, PreviousRules } from './access/auth-options.js';
 import type { Access } from './access/auth-setup.js';
-import type { ClientIdentity } from './access/authorizer.js';
+import { type ClientIdentity, OFFLINE_CLIENT } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
 import { isBridge } from './access/bridge-client-id.js';
 import type { AccessDifferences } from './access/peer-access.js';
 import { identityOf } from './access/policy-permissions.js';
+import type { Awaited } from './access/provisional-denials.js';
 import type { ListenerRevocations } from './access/revocation-tracker.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import type { EngineQueries } from './admin/engine-queries.js';
@@ -88,13 +89,24 @@ import { WorkerHost } from './workers/worker-host.js';
 import { WorkerSet } from './workers/worker-set.js';
 import type { QueueWorker, WorkHandler, WorkOptions } from './workers/worker-types.js';
 
+/** @internal Without `name`, `rules` replace the configured rules. */
+interface RuleChange {
+  readonly name?: string | undefined;
+  readonly rules: readonly string[];
+  readonly default?: AclDefault | undefined;
+  readonly previous?: PreviousRules | undefined;
+  readonly claims?: LoginClaims | undefined;
+}
+
 export interface Reconfiguration {
   /** Replaces `auth.acl.rules`. */
   readonly rules: readonly string[];
   /** @internal Replaces `auth.acl.default`. Default: unchanged. */
   readonly aclDefault?: AclDefault;
-  /** @internal Replaces `auth.acl.bounds`. Default: none. */
-  readonly aclBounds?: readonly RuleBound[] | undefined;
+  /** @internal Replaces `auth.acl.previous`. Default: none. */
+  readonly previousRules?: PreviousRules | undefined;
+  /** @internal The claims of the running logins, which may only grow. Default: unchanged. */
+  readonly claims?: LoginClaims;
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
   /** Replaces `quotas`. Default: unchanged. */
@@ -369,29 +381,46 @@ export class Broker implements AsyncDisposable {
     return await this.previewPermissions({ name, rules }, limit);
   }
 
-  /** @internal Without `name`, `rules` replace the configured rules. */
-  async previewPermissions(
-    change: { readonly name?: string; readonly rules: readonly string[]; readonly default?: AclDefault },
-    limit: number,
-  ): Promise<PermissionChanges> {
-    const { permissions: before } = this.#connectionDeps;
-    if (before === undefined) return { lost: [], gained: [], more: 0 };
-    const { acl, changed } = this.#access.rulesWith(change.name, change.rules, change.default);
-    return await this.admin.comparePermissions({ before, after: before.under(acl), changed, limit });
+  /** @internal */
+  async previewPermissions(change: RuleChange, limit: number): Promise<PermissionChanges> {
+    const compared = this.#compare(change);
+    return compared ? await this.admin.comparePermissions({ ...compared, limit }) : { lost: [], gained: [], more: 0 };
   }
 
-  /**
-   * Counts the messages that a rule change would delete. Without `name`, `rules` replace the configured rules.
-   * @internal
-   */
+  /** @internal Counts the messages that a rule change would delete. */
   async previewRules(
     name: string | undefined,
     rules: readonly string[],
-    byDefault?: AclDefault,
+    others?: Omit<RuleChange, 'name' | 'rules'>,
   ): Promise<PreviewedDeletion | undefined> {
+    const compared = this.#compare({ ...others, name, rules });
+    return compared && (await this.admin.deletionPreview.ofRules(compared));
+  }
+
+  /** @internal Returns the ids of the connected clients that a change would deny provisionally, by what they await. */
+  async previewDisconnects(
+    change: RuleChange,
+    queues: Readonly<Record<string, QueueOptions>>,
+  ): Promise<Record<Awaited, Set<string>>> {
+    const found = { restart: new Set<string>(), login: new Set<string>() };
+    const compared = this.#compare(change);
+    if (compared === undefined) return found;
+    const { acl, provisional } = compared.after;
+    acl.consumers = new Map(acl.consumers);
+    for (const [name, { consumers }] of Object.entries(queues)) if (consumers) acl.consumers.set(name, consumers);
+    const onProvisional = ({ clientId, peer }: ClientIdentity, awaited: Awaited | undefined): void => {
+      if (awaited !== undefined && peer !== OFFLINE_CLIENT.peer) found[awaited].add(clientId);
+    };
+    await this.admin.comparePermissions({ ...compared, changed: [], limit: 0, onProvisional });
+    for (const reader of this.#readers)
+      for (const filter of reader.topicFilters) onProvisional(reader, provisional.ofSubscription(reader, filter));
+    return found;
+  }
+
+  #compare({ name, rules, default: byDefault, previous, claims }: RuleChange) {
     const { permissions: before } = this.#connectionDeps;
-    const { acl, changed } = this.#access.rulesWith(name, rules, byDefault);
-    return before && (await this.admin.deletionPreview.ofRules({ before, after: before.under(acl), changed }));
+    const { acl, changed } = this.#access.rulesWith(name, rules, byDefault, previous);
+    return before && { before, after: before.under(acl, changed, claims && this.#access.newClaims?.(claims)), changed };
   }
 
   /** @internal Returns the warnings that would involve the named set with these rules. Errors: INVALID_OPTION. */
@@ -685,7 +714,7 @@ export class Broker implements AsyncDisposable {
     const { quotas: given } = check.object('changes', changes);
     const quotas = given === undefined ? undefined : this.#resolveQuotas(given);
     if (quotas !== undefined && Object.keys(changes).length === 1) return await this.#applyQuotas(quotas);
-    const { rules, aclDefault, aclBounds, limits = {}, shareGroups, queues } = changes as Reconfiguration; // checked below
+    const { rules, aclDefault, previousRules, claims, limits = {}, shareGroups, queues } = changes as Reconfiguration; // checked below
     checkStrings('rules', rules);
     check.object('limits', limits);
     const { connects, engine } = this.#options;
@@ -693,7 +722,8 @@ export class Broker implements AsyncDisposable {
     const resolved = resolveLimits(limits);
     const keepsQueues = shareGroups === undefined && queues === undefined;
     const applyShareGroups = keepsQueues ? undefined : this.admin.shareGroups.prepare(shareGroups, queues);
-    await this.#access.reload(rules, aclDefault, aclBounds);
+    if (claims !== undefined) this.#addClaims(claims);
+    await this.#access.reload(rules, aclDefault, previousRules);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },
       this.#connectionDeps.clock,
@@ -708,6 +738,13 @@ export class Broker implements AsyncDisposable {
     if (quotas !== undefined) await this.#applyQuotas(quotas);
     await applyShareGroups?.();
     for (const listener of this.#listeners) await listener.renew?.();
+  }
+
+  #addClaims(claims: LoginClaims): void {
+    const added = this.#access.newClaims?.(claims) ?? [];
+    if (added.length === 0) return;
+    this.#access.setClaims?.(claims);
+    this.#connectionDeps.permissions?.provisional.onClaimsAdded(added, [...this.#connections, ...this.#readers]);
   }
 
   /** @internal While other brokers have other access settings, this one deletes nothing that they would keep. */
@@ -762,7 +799,9 @@ export class Broker implements AsyncDisposable {
 
   /** The cause and remedy for each failing or overloaded service: the JWKS URL, the HTTP services, and the metadata. */
   get accessProblems(): readonly string[] {
-    return this.#access.problems().concat(this.#bans.problem ?? []);
+    return this.#access
+      .problems()
+      .concat(this.#bans.problem ?? [], this.#connectionDeps.permissions?.provisional.problem ?? []);
   }
 
   /** Reports and changes the streams at runtime. */

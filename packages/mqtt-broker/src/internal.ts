@@ -1,7 +1,8 @@
 // The parts of the broker that only the server needs: its plug-in host, its settings and its list of losses.
 
+export { claimsIn, parseConfiguredRule } from './access/acl-rule.js';
+export type { LoginClaims, PendingInput, PreviousRules } from './access/auth-options.js';
 export { checkBan } from './access/ban-record-codec.js';
-export { interimRules, type PendingAccess } from './access/interim-rules.js';
 export { DUMMY_HASH } from './access/password-hash.js';
 export type { AccessDifferences } from './access/peer-access.js';
 export { DUMMY_VERIFIER } from './access/scram-verifier.js';
@@ -20,5 +21,6 @@ export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from '.
 export { overlaps } from './protocol/topic-filter.js';
 export { readQueues } from './queues/queue-store.js';
 export { type ResolvedCreateOptions, resolveCreateOptions } from './resolve-create-options.js';
+export { SHARE_GROUP_OPTIONS } from './routing/share-group-policy.js';
 export type { Retention } from './uptime/retention-settings.js';
 export { WorkerSet } from './workers/worker-set.js';

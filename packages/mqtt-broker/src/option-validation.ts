@@ -164,7 +164,7 @@ const ACL: KindsOf<AclOptions> = {
   default: oneOf('allow', 'deny', 'deny-with-rules'),
   subscriptions: oneOf('part', 'whole'),
   shareRules: TEXTS,
-  bounds: internal(having('map')),
+  previous: internal(OBJECT),
   http: OBJECT,
 };
 

@@ -4,10 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it, jest } from '@jest/globals';
+import { at } from '@robustmq/stdx/at';
 import { SignJWT } from 'jose';
+import { Acl } from '../src/access/acl.js';
 import type { AclOptions } from '../src/access/index.js';
+import { identityOf, PolicyPermissions } from '../src/access/policy-permissions.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
-import { AccessStore } from '../src/index.js';
+import { AccessStore, type MessageFilter } from '../src/index.js';
 import { DeletionStore } from '../src/losses/deletion-store.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 import type { ConnectFields } from '../src/testing/test-client.js';
@@ -270,4 +273,121 @@ it('uses a nested claim unless a top-level claim has its name, and accepts each 
   const both = await logIn(test, { ...nested, aud: 'mobile', 'realm_access.roles': ['dev'] });
   expect(await publish(both, 'ops', 'dev')).toEqual(['dev']);
   await expect(logIn(test, { aud: 'other' })).rejects.toThrow();
+});
+
+const willOn = (topicName: string) =>
+  ({ will: { topicName, payload: Buffer.from('x'), qos: 1, retain: false, properties: {} } }) as const;
+const BUSY = { reasonCode: 0x89 };
+const OFFICE = 'allow all user=office #';
+const BY_TENANT = {
+  rules: [OFFICE, 'allow all ${claim.tenant}/#'],
+  claims: { jwt: ['tenant'], lists: [], http: [] },
+  limits: {},
+};
+const PREVIOUS = {
+  rules: ['allow all #'],
+  default: 'deny',
+  users: 'all',
+  sentNamesOn: [],
+  pending: ['names'],
+  granted: [],
+} as const;
+const beforeRestart = (...rules: string[]) => ({ rules: [OFFICE, ...rules], previousRules: PREVIOUS, limits: {} });
+
+async function startWithOffice() {
+  const test = await TestBroker.start({
+    auth: { jwt: JWT, acl: { rules: PREVIOUS.rules } },
+    engine: { streams: ['log keep=1d log/#'] },
+  });
+  return Object.assign(test, { office: await logIn(test, { sub: 'office' }) });
+}
+
+it.each([
+  ['an added claim', BY_TENANT, 'a/in', 0],
+  ['a pending login', beforeRestart(), 'a/in', 1],
+  ['a pending login, for a part of a filter', beforeRestart('allow all b/#'), '+/in', 1],
+  ['a pending login, for a share group', beforeRestart(), '$share/g/a/in', 1],
+])(
+  'a denial that depends on %s keeps the queue, the will and the delayed message',
+  async (_, change, filter, problems) => {
+    await using test = await startWithOffice();
+    await test.office.subscribe(['a/will', 'a/late']);
+    const device = await logIn(test, { tenant: 'a' }, { ...persistent('device'), ...willOn('a/will') });
+    await device.subscribe(filter, { qos: 1 });
+    await publish(device, '$delayed/5/a/late');
+    await test.broker.reconfigure(change);
+    expect(await device.receive('disconnect')).toMatchObject(BUSY);
+    await publish(await logIn(test, { sub: 'office' }), 'a/in');
+    await test.advance(6000);
+    expect(await received(test, test.office)).toEqual(['a/will', 'a/late']);
+    expect(test.broker.accessProblems).toHaveLength(problems);
+    await test.broker.reconfigure(BY_TENANT);
+    expect(await received(test, await logIn(test, { tenant: 'a' }, persistent('device')))).toEqual(['a/in']);
+    expect(test.broker.accessProblems).toEqual([]);
+  },
+);
+
+it('a message at QoS 0 renews a login that lacks an added claim', async () => {
+  await using test = await startWithOffice();
+  const device = await logIn(test, { tenant: 'a' });
+  await test.broker.reconfigure(BY_TENANT);
+  device.publish({ topicName: 'a/x' });
+  expect(await device.receive('disconnect')).toMatchObject(BUSY);
+});
+
+it('a later login without the added claim is revoked for good', async () => {
+  await using test = await startWithOffice();
+  await test.office.subscribe('a/#');
+  await test.broker.reconfigure({ ...BY_TENANT, rules: [...BY_TENANT.rules, 'allow all a/#'] });
+  const device = await logIn(test, {}, willOn('a/will'));
+  await publish(device, '$delayed/5/a/late');
+  await test.broker.reconfigure(BY_TENANT);
+  expect(await publish(device, 'a/x')).toEqual([]);
+  device.disconnect({ reasonCode: 0x04 });
+  await test.advance(6000);
+  expect(await received(test, test.office)).toEqual([]);
+});
+
+it('a client whose will is denied provisionally gets no final refusal', async () => {
+  await using test = await startWithOffice();
+  await test.broker.reconfigure(beforeRestart());
+  const password = await tokenOf(test, {});
+  await expect(test.open().connect({ password, ...willOn('a') })).rejects.toThrow('was closed');
+  expect(test.broker.accessProblems).toHaveLength(1);
+});
+
+it('a provisional denial closes a reader of streams, also during a read', async () => {
+  await using test = await startWithOffice();
+  const { readers } = test.broker;
+  const stream = at(readers.streams.streams(), 0);
+  const open = async () => {
+    const reader = readers.open({ address: '127.0.0.1', port: 1, scope: 'loopback' });
+    await reader.logIn({ clientId: 'consumer', password: Buffer.from(await tokenOf(test, {})) });
+    return reader;
+  };
+  await setRules(test, 'deny all log/secret', 'allow all log/b');
+  const previousRules = { ...PREVIOUS, rules: ['allow all log/a'] };
+  await test.broker.reconfigure({ rules: previousRules.rules, limits: {} });
+  const [reading, idle] = [await open(), await open()];
+  const filter = (await reading.authorize(stream)) as MessageFilter;
+  await test.broker.reconfigure({ ...beforeRestart(), previousRules });
+  await setRules(test, 'allow all log/b'); // both lists follow the stored rules
+  expect(filter({ topicName: 'log/secret' } as never)).toBeUndefined();
+  expect(() => filter({ topicName: 'log/a' } as never)).toThrow('changed during the read');
+  expect([await idle.authorize(stream), idle.signal.aborted, reading.signal.aborted]).toEqual([
+    'undecided',
+    true,
+    true,
+  ]);
+});
+
+it('a provisional denial withholds no message before the recheck has reached the client', () => {
+  const acl = new Acl([], {});
+  const permissions = new PolicyPermissions(acl, undefined);
+  const mayRead = () => permissions.mayRead(identityOf({ clientId: 'c', username: 'ann' }), 'a');
+  acl.update(new Map([[undefined, []]]), 'deny', PREVIOUS);
+  permissions.changed();
+  expect(mayRead()).toBe('allow');
+  permissions.onRechecked();
+  expect(mayRead()).toBe('deny');
 });

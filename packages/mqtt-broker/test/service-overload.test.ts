@@ -4,8 +4,8 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { MqttClient } from 'mqtt';
+import { OFFLINE_CLIENT } from '../src/access/authorizer.js';
 import { HttpAuthenticator } from '../src/access/http-authenticator.js';
-import { OFFLINE_CLIENT } from '../src/access/policy-permissions.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
 const url = 'http://127.0.0.1/may';

@@ -34,7 +34,7 @@ export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } 
 export { clusterBridgeProblems, clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
 export { isInUse, withAllTakenPorts } from './node/port-conflicts.js';
-export { describeSources, INTERIM_RULES } from './node/reload-report.js';
+export { describeInterimRules, describeSources } from './node/reload-report.js';
 export {
   assertOwnBridges,
   RESTORE_KEYS,
@@ -81,7 +81,9 @@ export { randomSeed } from './rpc-clients/random-seed.js';
 export { withMetadata } from './rpc-clients/with-metadata-client.js';
 export { describeByNode } from './settings/compare-settings.js';
 export { isSharedError, refuseIfAny } from './settings/findings.js';
+export { usesNewClaim } from './settings/interim-settings.js';
 export { enforcedRules, OVERRIDE_ADVICE } from './settings/node-settings.js';
+export { claimsOf } from './settings/pending-access.js';
 export {
   type Revision,
   readRevision,

@@ -1,7 +1,8 @@
-// Reloads a running broker from one random file to another, and compares what its clients may then do with what they
-// may do under each file alone. `FIRST_SEED=1000 SEEDS=5000` runs other seeds.
+// Reloads a running broker with a sequence of random files, and compares what its clients may then do with what they
+// may do under each file alone. `FIRST_SEED=1000 SEEDS=2000` runs other seeds.
 
 import { rmSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type RunningBroker, type StartBrokerDeps, startBroker } from '@robustmq/mqtt-broker';
@@ -9,14 +10,16 @@ import { DUMMY_HASH, DUMMY_VERIFIER, installPlugins } from '@robustmq/mqtt-broke
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, type LoadedConfig, loadConfig } from '@robustmq/node-runtime';
 import { allSettings } from '@robustmq/node-runtime/internal';
+import { at } from '@robustmq/stdx/at';
 import { GiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { Reloader } from '../src/node/config-reload.js';
 import { interimSettings } from '../src/settings/interim-settings.js';
 import { enforcedRules } from '../src/settings/node-settings.js';
+import { claimsOf } from '../src/settings/pending-access.js';
 import { brokerOptions } from '../src/start/broker-options.js';
 import {
   CLIENTS,
@@ -33,17 +36,21 @@ import {
   TOPICS,
 } from './access-files.js';
 
+/** Publishes come first, so that the client receives none of them. */
 const REQUESTS = [
-  ...SUBSCRIPTIONS.map((filter) => `subscribe to ${filter}`),
   ...TOPICS.map((topic) => `publish to ${topic}`),
+  ...SUBSCRIPTIONS.map((filter) => `subscribe to ${filter}`),
 ];
 
-/** What a broker tells one client. A client that is refused has no login, and may do nothing. */
+/** What a broker tells one client. A client that is not admitted may do nothing. */
 interface Answers {
-  readonly login?: { readonly username: string | undefined; readonly source: string | undefined };
+  readonly username?: string | undefined;
   readonly allowed: readonly string[];
+  /** The requests that are denied provisionally, by a disconnection without an answer. */
+  readonly deferred: readonly string[];
 }
 
+type Rules = ReturnType<typeof enforcedRules>;
 type OpenListener = NonNullable<StartBrokerDeps['openListener']>;
 
 /** The real broker, with the options of a server, and connections in memory. */
@@ -68,36 +75,56 @@ async function start(loaded: LoadedConfig) {
     },
   );
   let connections = 0;
-  const ask = async (who: Client): Promise<Answers> => {
+  const connect = async (who: Client) => {
     const [options, deps] = listeners.get(who.listener) ?? [];
     const peer = options && handshake(options, who);
-    if (peer === undefined) return { allowed: [] };
+    if (peer === undefined) return undefined;
     const link = memoryLink({ later: queueMicrotask, peer });
     deps?.accept(link.transport);
     const client = new TestClient(link, 5);
-    using _closed = { [Symbol.dispose]: () => link.cut() };
     const clientId = `client-${connections++}`;
     const connack = await client
       .connect({ clientId, username: who.username, password: who.password } as never)
       .catch(() => undefined);
-    if (connack?.reasonCode !== 0) return { allowed: [] };
-    const { username, loginPermissions = '{}' } = broker.admin.identityOf(clientId) ?? {};
-    // Publishes come first, so that the client receives none of them.
-    for (const topicName of TOPICS) client.publish({ topicName, qos: 1 });
-    const published: number[] = [];
-    for (const _ of TOPICS) published.push((await client.receive('puback')).reasonCode);
-    const codes = [...(await client.subscribe(SUBSCRIPTIONS)).reasonCodes, ...published];
-    const allowed = REQUESTS.filter((_, index) => (codes[index] ?? 0x80) < 0x80);
-    return { login: { username, source: JSON.parse(loginPermissions).source }, allowed };
+    if (connack?.reasonCode !== 0) return void link.cut();
+    const send = async (request: string): Promise<number | undefined> => {
+      const [action, , topicName = ''] = request.split(' ');
+      if (action === 'subscribe') return (await client.subscribe(topicName)).reasonCodes[0];
+      client.publish({ topicName, qos: 1 });
+      return (await client.receive('puback')).reasonCode;
+    };
+    const close = async (): Promise<void> => {
+      link.cut();
+      await client.closed;
+    };
+    return { username: broker.admin.identityOf(clientId)?.username, send, close };
+  };
+  const ask = async (who: Client, earlier?: Awaited<ReturnType<typeof connect>>): Promise<Answers> => {
+    let connection = earlier ?? (await connect(who));
+    const answers = { username: connection?.username, allowed: [] as string[], deferred: [] as string[] };
+    for (const request of REQUESTS) {
+      if (connection === undefined) break;
+      const code = await connection.send(request).catch(() => undefined);
+      if (code === undefined) {
+        answers.deferred.push(request);
+        await connection.close();
+        connection = await connect(who);
+      } else if (code < 0x80) answers.allowed.push(request);
+    }
+    await connection?.close();
+    return answers;
   };
   return {
-    async answers(clients: readonly Client[]): Promise<Answers[]> {
-      const all = [];
-      for (const client of clients) all.push(await ask(client));
-      return all;
+    connect,
+    ask,
+    /** Whether the rules would allow a request if the client's name were true. */
+    async allowsName({ username }: Client, request: string): Promise<boolean> {
+      const topic = at(request.split(' '), 2).replace('$share/g/', '');
+      const action = request.startsWith('publish') ? 'publish' : 'subscribe';
+      return (await broker.checkAccess({ clientId: 'named', username, action, topic })).decision === 'allow';
     },
-    enforce({ rules, default: aclDefault, bounds: aclBounds }: ReturnType<typeof enforcedRules>) {
-      return broker.reconfigure({ rules, aclDefault, aclBounds, limits: {} });
+    enforce({ rules, default: aclDefault, previous: previousRules }: Rules, { mqtt }: Config) {
+      return broker.reconfigure({ rules, aclDefault, previousRules, claims: claimsOf(mqtt.auth), limits: {} });
     },
     async [Symbol.asyncDispose]() {
       await broker.close();
@@ -106,25 +133,28 @@ async function start(loaded: LoadedConfig) {
   };
 }
 
+const load = (file: File): LoadedConfig =>
+  loadConfig({
+    program: completed(file),
+    environment: { settings: {}, noColor: true, debug: false },
+    dataPath: directory,
+  });
+
 /** Draws files until a broker starts with one. */
-async function startEdited(prng: Prng, base: File, edits: number) {
+async function startWith(draw: () => File) {
   for (let attempts = 1; ; attempts++) {
-    const file = edit(prng, base, edits);
+    const file = draw();
     try {
-      const loaded = loadConfig({
-        program: completed(file),
-        environment: { settings: {}, noColor: true, debug: false },
-        dataPath: directory,
-      });
+      const loaded = load(file);
       const broker = await start(loaded);
       return { ...broker, file, loaded };
     } catch (error) {
-      if (attempts === 20) throw error;
+      if (attempts === 50) throw error;
     }
   }
 }
 
-function reloaderOf(old: LoadedConfig, next: LoadedConfig, apply: (config: Config) => Promise<void>): Reloader {
+function reloaderOf(old: LoadedConfig, load: () => LoadedConfig, apply: (config: Config) => Promise<void>): Reloader {
   const settings = { effective: old, requested: old, own: old };
   const log = { ...nullLogger, setLevel: () => {} } as never;
   const node = {
@@ -135,73 +165,140 @@ function reloaderOf(old: LoadedConfig, next: LoadedConfig, apply: (config: Confi
     settings,
     facts: {},
   };
-  const reloader = new Reloader(node, () => next);
+  const reloader = new Reloader(node, load);
   reloader.planWith(async (request) => ({ effective: interimSettings(settings.effective, request), findings: [] }));
   return reloader;
 }
 
-const STRICTNESS = ['allow', 'deny-with-rules', 'deny'];
+const PASSWORDS = /^mqtt\.auth\.(users|password_file)$/;
+const PER_USER = /^mqtt\.auth\.(users|anonymous|client_ids)$/;
+const CLAIMS = /\.claims$/;
+const LOGINS = /(users|password_file|key_file|jwks_url|auth\.http\.url|plugins)$/;
+/** These can only deny more. */
+const RESTRICTIONS = /(bind|anonymous|client_ids|share_rules|min_version|ciphers)$|acl\.http\./;
 
-/** With a change of these, the broker cannot tell what the new rules will deny to any client. */
-const RULE_INPUTS = /claim|acl_field|_username$/;
-/** With a change of these, it cannot tell which anonymous clients will get a name. */
-const LOGINS = /auth\.(?!anonymous|client_ids|session)|plugins|site\.(client_certificate|ca|psk_file|proxy_)/;
+/** The settings of the first file, and those of its first edit. Random ones would seldom meet the special cases. */
+const OPENINGS: readonly (readonly [first: RegExp, edited: RegExp])[] = [
+  [/^/, /^/],
+  [/^/, /^/],
+  [/^/, RESTRICTIONS],
+  [/acl\.|anonymous/, PASSWORDS],
+  [/auth\.users|key_file|default/, PER_USER],
+  [/key_file|auth\.http\.url/, CLAIMS],
+];
+
+/** Returns the rules as the only list. The broker accepts claims that no login supplies only beside previous rules. */
+const alone = (list: Rules): Rules => ({
+  ...list,
+  previous: { rules: [], default: 'deny', users: [], sentNamesOn: [], pending: [], granted: [] },
+});
+
+/** Says which of the special cases apply to a client, from the files alone. */
+function casesOf(before: File, after: File, who: Client, username: string | undefined) {
+  const changed = Object.keys({ ...before, ...after }).filter(
+    (key) => !/acl\.(rules|default)/.test(key) && JSON.stringify(before[key]) !== JSON.stringify(after[key]),
+  );
+  const only = (keys: RegExp): boolean => changed.every((key) => keys.test(key));
+  const has = (file: File, keys: RegExp): boolean => Object.keys(file).some((key) => keys.test(key));
+  const isConcerned = changed.some((key) => Object(before[key])[username ?? ''] !== Object(after[key])[username ?? '']);
+  const sendsName = username === undefined && who.username !== undefined;
+  return {
+    awaitsPasswords:
+      sendsName && has(after, /users|password_file/) && changed.some((key) => /users|password_file|order/.test(key)),
+    isFirstPasswordLogin: only(PASSWORDS) && !has(before, LOGINS) && !has(before, /order/),
+    isUnconcerned: only(PER_USER) && username !== undefined && !isConcerned && !has(before, /auth\.http\.url|plugins/),
+    addsClaims: only(CLAIMS) && !has(before, CLAIMS),
+    liftsNothing: only(RESTRICTIONS),
+  };
+}
 
 /** Describes the first broken promise. */
 async function check(seed: number): Promise<string | undefined> {
   const prng = createPrng(seed);
-  await using running = await startEdited(prng, {}, 8);
-  await using restarted = await startEdited(prng, running.file, 3);
-  const clients = [...new Set(Array.from({ length: 5 }, () => prng.pick(CLIENTS)))];
-  const [before, after] = [completed(running.file), completed(restarted.file)];
-  const changed = Object.keys({ ...before, ...after }).filter(
-    (key) => JSON.stringify(before[key]) !== JSON.stringify(after[key]),
+  const [first, edited] = prng.pick(OPENINGS);
+  await using running = await startWith(() => edit(prng, {}, 8, first));
+  // It has the running logins, and shows what one list of rules decides.
+  await using twin = await start(running.loaded);
+  const clients = [
+    ...new Set([prng.pick(CLIENTS.filter(({ password }) => password)), prng.pick(CLIENTS), prng.pick(CLIENTS)]),
+  ];
+  const askAll = async (broker: typeof twin): Promise<Answers[]> => {
+    const all = [];
+    for (const client of clients) all.push(await broker.ask(client));
+    return all;
+  };
+  let { file, loaded } = running;
+  let effective = loaded.config;
+  const reloader = reloaderOf(
+    loaded,
+    () => loaded,
+    (config) => {
+      effective = config;
+      return running.enforce(enforcedRules(config), config);
+    },
   );
-  const changes = (keys: RegExp) => changed.some((key) => keys.test(key));
-  const oldAnswers = await running.answers(clients);
-  const newAnswers = await restarted.answers(clients);
-  const oldRules = enforcedRules(running.loaded.config);
-  const newRules = enforcedRules(restarted.loaded.config);
-  const needsConfirmation = STRICTNESS.indexOf(newRules.default) > STRICTNESS.indexOf(oldRules.default);
-  // The reloads: without a confirmation, with one, or one after the other.
-  const confirmations = needsConfirmation ? prng.pick([[false], [true], [false, false, true]]) : [prng.chance(0.5)];
-  const reloader = reloaderOf(running.loaded, restarted.loaded, (config) => running.enforce(enforcedRules(config)));
-  const broken: string[] = [];
-  for (const isConfirmed of confirmations) {
-    const isHeld = needsConfirmation && !isConfirmed;
-    // What the new rules alone decide beside the running logins. The broker refuses them if it lacks one of their claims.
-    const ofRules = await running.enforce({ ...newRules, default: (isHeld ? oldRules : newRules).default }).then(
-      () => running.answers(clients),
-      () => undefined,
-    );
-    await reloader.reload('test', { isConfirmed });
-    for (const [index, now] of (await running.answers(clients)).entries()) {
-      const [old, next, rules] = [oldAnswers[index], newAnswers[index], ofRules?.[index]];
-      const isNamed = old?.login?.username !== undefined;
-      // The new rules judge a client that has a name by its present login, so that their denials need not wait.
-      const getsOtherLogin =
-        isNamed &&
-        (old.login?.username !== next?.login?.username ||
-          (changes(/order|password_file|users|url|key_file/) && old.login?.source !== next?.login?.source));
-      const isKnown = rules !== undefined && !changes(RULE_INPUTS) && (isNamed || !changes(LOGINS));
+  const under = (rules: Rules) => twin.enforce(alone(rules), effective).then(() => askAll(twin));
+  let inFull = enforcedRules(effective);
+  let last: Answers[] = [];
+  const history = [JSON.stringify(file)];
+  for (let step = 0, steps = prng.between(1, 3); step < steps; step++) {
+    await using restarted = await startWith(() => {
+      if (step === 0) return edit(prng, file, 3, edited);
+      const next = edit(prng, prng.chance(0.2) ? running.file : file, 2, prng.pick([/^/, PER_USER, RESTRICTIONS]));
+      return prng.chance(0.4) ? { ...next, 'mqtt.acl.rules': file['mqtt.acl.rules'] } : next;
+    });
+    ({ file, loaded } = restarted);
+    const isConfirmed = prng.chance(0.6);
+    history.push(`${isConfirmed ? '' : 'un'}confirmed ${JSON.stringify(file)}`);
+    const connected = await Promise.all(clients.map(running.connect));
+    const isHeld = (await reloader.reload('test', { isConfirmed })).unconfirmed.length > 0;
+    const rules = { ...enforcedRules(loaded.config), ...(isHeld && { default: enforcedRules(effective).default }) };
+    const [ofOld, ofRules, ofNext, ofNow] = [
+      await under(inFull),
+      await under(rules),
+      await askAll(restarted),
+      await askAll(running),
+    ];
+    for (const [index, who] of clients.entries()) {
+      const now = at(ofNow, index);
+      const earlier = await running.ask(who, connected[index]);
+      const cases = casesOf(completed(running.file), completed(file), who, now.username);
+      const readsAll = [ofOld, ofNow].every((one) => one[index]?.allowed.includes('subscribe to #'));
       for (const request of REQUESTS) {
-        const [was, will, byRules, is] = [old, next, rules, now].map((one) => one?.allowed.includes(request));
+        const [was, byRules, will, is, had] = [ofOld, ofRules, ofNext, ofNow, last].map((one) =>
+          one[index]?.allowed.includes(request),
+        );
+        const isDeferred = now.deferred.includes(request);
+        const isOwed = will && (was || (had && byRules));
         const promises = {
           'granted, although both files deny it': is && !was && !will,
-          'denied, although both files allow it': !is && was && will && !(getsOtherLogin && !byRules),
-          'granted, although the new rules deny it': is && isKnown && !byRules && !will,
-          'denied without a confirmation': !is && isHeld && was && byRules,
+          'granted, although the new rules deny it':
+            is && !byRules && !(cases.awaitsPasswords && (await twin.allowsName(who, request))),
+          'denied, although both lists allow it':
+            !is && was && byRules && !cases.awaitsPasswords && !(isDeferred && request.endsWith('#')),
+          'refused for good, although both files allow it': !is && !isDeferred && isOwed,
+          'skipped by a wider subscription': readsAll && !is && isOwed && /^subscribe to \w+\/\w$/.test(request),
+          'disconnected, although nothing can lift the denial': isDeferred && cases.liftsNothing && step === 0,
+          'an outage for the first password login': cases.isFirstPasswordLogin && !is && was && will && step === 0,
+          'a grant waits for other users': cases.isUnconcerned && !isHeld && will && !is,
+          'a new claim waits': cases.addsClaims && step === 0 && !isHeld && will !== is,
+          'granted only to an earlier login': !is && earlier.allowed.includes(request),
+          'refused to an earlier login for good': is && ![...earlier.allowed, ...earlier.deferred].includes(request),
+          'an earlier login is disconnected twice': earlier.deferred.length > now.deferred.length + 1,
         };
-        for (const [promise, isBroken] of Object.entries(promises))
-          if (isBroken)
-            broken.push(
-              `${promise}: ${request}, for ${JSON.stringify(clients[index])}, ${isConfirmed ? '' : 'un'}confirmed`,
-            );
+        const [broken] = Object.entries(promises).find(([, isBroken]) => isBroken) ?? [];
+        if (broken) return [`${broken}: ${request}, for ${JSON.stringify(who)}`, ...history].join('\n');
       }
     }
+    last = ofNow;
+    if (effective.interimRules === undefined) inFull = rules;
+    if (isHeld || prng.chance(0.5)) continue;
+    const mistake = edit(prng, file, 0);
+    for (loaded of [load(mistake), restarted.loaded]) await reloader.reload('test', { isConfirmed });
+    history.push(`the corrected mistake ${JSON.stringify(mistake['mqtt.acl.rules'])}`);
+    if (!isDeepStrictEqual(await askAll(running), last)) return ['a mistake has left a trace', ...history].join('\n');
   }
-  const edits = changed.map((key) => `${key}: ${JSON.stringify(before[key])} -> ${JSON.stringify(after[key])}`);
-  return broken[0] && [broken[0], ...edits, `in ${JSON.stringify(running.file)}`].join('; ');
+  return undefined;
 }
 
 beforeAll(() => {
@@ -221,7 +318,7 @@ it('draws every setting of the logins, the rules, the listeners and the plug-ins
 });
 
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 50) }, (_, index) => FIRST_SEED + index);
+const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 30) }, (_, index) => FIRST_SEED + index);
 
 it.each(SEEDS)('a reload is safe in every state, with seed %i', async (seed) => {
   expect(await check(seed)).toBeUndefined();

@@ -130,11 +130,11 @@ const FILTERS = ['#', 'ann/#', 'bob/#', '+/x', 'red/x', `\${username}/#`];
 export const TOPICS = ['ann/x', 'ann/y', 'bob/x', 'red/x', 'red/y'];
 export const SUBSCRIPTIONS = [...TOPICS, 'ann/#', '#', '$share/g/red/x'];
 
-/** Changes up to `count` settings, and draws new rules. */
-export function edit(prng: Prng, file: File, count: number): File {
+/** Changes up to `count` of the matching settings, and draws new rules. */
+export function edit(prng: Prng, file: File, count: number, only = /^/): File {
   const next = { ...file };
-  for (let left = prng.between(1, count); left > 0; left--) {
-    const key = prng.pick(KEYS);
+  for (let left = count && prng.between(1, count); left > 0; left--) {
+    const key = prng.pick(KEYS.filter((one) => only.test(one)));
     next[key] = prng.pick([undefined, ...(CHOICES[key] ?? [])].filter((value) => value !== file[key]));
   }
   const hasClaim = Object.keys(completed(next)).some((key) => key.endsWith('.claims'));

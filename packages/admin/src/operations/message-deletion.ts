@@ -2,7 +2,7 @@
 
 import type { Preview } from '../api-schemas/v2/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
-import type { Input } from '../peer-queries/peer-query-schemas.js';
+import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import type { Services } from './operation.js';
 
@@ -27,7 +27,19 @@ export async function previewDeletion(
   timeoutMs?: number,
 ): Promise<MessageDeletion> {
   const { answers, missing } = await cluster.query('preview deletion', change, target, timeoutMs);
-  const nodes = answers.flatMap(({ deletion }) => deletion ?? []);
+  return await sumOfDeletions(
+    answers.flatMap(({ deletion }) => deletion ?? []),
+    cluster,
+    missing,
+  );
+}
+
+/** Adds up what the nodes have counted, and the backlogs of the share groups that would lose their last member. */
+export async function sumOfDeletions(
+  nodes: readonly NonNullable<QueryResult<'preview deletion'>['deletion']>[],
+  cluster: PeerQueryFanOut,
+  missing: Parameters<typeof describeMissing>[0] = [],
+): Promise<MessageDeletion> {
   const leaving = new Map<string, number>();
   for (const [name, members] of nodes.flatMap(({ leavingMembers }) => Object.entries(leavingMembers)))
     leaving.set(name, members + (leaving.get(name) ?? 0));

@@ -1,13 +1,20 @@
 // The reload of the node that receives the request.
 
+import type { Config } from '@robustmq/node-runtime';
 import { assessChanges } from '@robustmq/node-runtime/internal';
-import { describeSources, INTERIM_RULES, OVERRIDE_ADVICE } from '@robustmq/roles';
+import { describeSources, OVERRIDE_ADVICE } from '@robustmq/roles';
 import * as z from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { closingBridgeQueues, describeClosingQueue } from './bridge-removal.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
-import { lostPermissions, previewEffects, unappliedFilters } from './settings-effects.js';
+import {
+  disconnections,
+  interimSentences,
+  lostPermissions,
+  previewEffects,
+  unappliedFilters,
+} from './settings-effects.js';
 
 const ReloadPreview = ReloadResult.extend(Preview.shape);
 
@@ -29,10 +36,16 @@ export const reloadConfiguration = defineOperation({
   previewOutput: ReloadPreview,
   preview: (_input, context) => previewReload(context),
   run: async ({ confirmed }, { node, audit }) => {
-    const reloaded = await node.reloader.reload('dashboard', { isConfirmed: confirmed !== undefined }).catch(asRefusal);
+    const disconnected: string[] = [];
+    const beforeApplying = async (next: Config): Promise<void> => {
+      disconnected.push(...(await disconnections(node, next)).sentences);
+    };
+    const reloaded = await node.reloader
+      .reload('dashboard', { isConfirmed: confirmed !== undefined, beforeApplying })
+      .catch(asRefusal);
     const { applied, pending, waiting, unconfirmed, failures, ignored, say } = reloaded;
     await audit(`reloaded the configuration of node ${node.config.node_id}`); // also if only some changes were applied
-    const message = [`Node ${node.config.node_id}: ${say}.`, ...unappliedFilters(node)].join(' ');
+    const message = [`Node ${node.config.node_id}: ${say}.`, ...disconnected, ...unappliedFilters(node)].join(' ');
     if (failures.length + ignored.length > 0) throw new OperationError('INVALID_CONFIG', message);
     const restartRequired = [...waiting, ...unconfirmed];
     return { message, applied: [...applied], pending: [...pending], restartRequired, file: node.loaded.file };
@@ -46,11 +59,13 @@ async function previewReload(context: Context<'node'>): Promise<Omit<z.output<ty
   const { applied, waiting, unconfirmed, ignored } = candidate;
   const { config } = candidate.effective;
   const nodeId = node.config.node_id;
+  const disconnected = await disconnections(node, config);
   const sentences = [
     `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}; ${describeSources(candidate)}.`,
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
     ...(unconfirmed.length > 0 ? [`A confirmation is required for ${unconfirmed.join(', ')}.`] : []),
-    ...(config.interimRules ? [`Note that ${INTERIM_RULES}.`] : []),
+    ...interimSentences(config),
+    ...disconnected.sentences,
     ...(ignored.length > 0 ? [`The edit of ${ignored.join(', ')} would have no effect. ${OVERRIDE_ADVICE}.`] : []),
     ...assessChanges(node.loaded, candidate.effective).kept,
     ...(await closingBridgeQueues(config, [nodeId], context)).map(describeClosingQueue),
@@ -58,7 +73,8 @@ async function previewReload(context: Context<'node'>): Promise<Omit<z.output<ty
   ];
   return {
     ...(await previewEffects(config, context, { sentences, queues: 'brokers' })),
-    ...(unconfirmed.length > 0 && { confirmWith: { confirmed: 'yes' } }),
+    // A terminal then asks. Only what is `unconfirmed` waits for the answer.
+    ...((unconfirmed.length > 0 || disconnected.keepsOut) && { confirmWith: { confirmed: 'yes' } }),
     applied: [...applied],
     pending: [],
     restartRequired: [...waiting],

@@ -106,7 +106,7 @@ function previewDeletion(
     case 'disconnect':
       return deletionPreview.ofDisconnect(input);
     case 'rules':
-      return broker.previewRules(input.name, input.rules, input.default);
+      return broker.previewRules(input.name, input.rules, { default: input.default });
     case 'trim':
       return deletionPreview.ofTrim(input.ends);
   }

@@ -1,7 +1,7 @@
 import { quoteTopic } from '../protocol/config-entry-parser.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
-import { OFFLINE_CLIENT } from './policy-permissions.js';
+import { OFFLINE_CLIENT } from './authorizer.js';
 
 export type RuleFields = Pick<AclRule, 'permission' | 'action' | 'username' | 'topicFilter'>;
 

@@ -258,25 +258,6 @@ export function filtersFor(rule: AclRule, names: PlainNames): string[] {
 
 export const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
 
-/** Returns the text of a rule that matches all that this one could, whatever the values of these placeholders. */
-export function widenRule(rule: AclRule, placeholders: readonly string[]): string {
-  const { permission, action, username, clientId, topicFilter } = rule;
-  const levels = levelsOf(topicFilter).map((level) =>
-    level.some(({ placeholder }) => placeholders.includes(placeholder ?? ''))
-      ? undefined
-      : level.map(({ text, placeholder }) => text ?? `\${${placeholder}}`).join(''),
-  );
-  const first = levels.indexOf(undefined);
-  const dropsUser = username !== undefined && placeholders.includes('username');
-  if (first < 0 && !dropsUser) return rule.line;
-  // In a deny rule, a claim with a slash matches all further levels.
-  const widened = permission === 'deny' && first >= 0 ? [...levels.slice(0, first), '#'] : levels;
-  const user = username === undefined || dropsUser ? '' : ` user=${quoteName(username)}`;
-  const client = clientId === undefined ? '' : ` client=${quoteName(clientId)}`;
-  const filter = widened.map((level) => level ?? '+').join('/');
-  return `${permission} ${action}${user}${client} ${quoteName(filter)}`;
-}
-
 /** Returns the names of the claims that a rule uses. */
 export const claimsIn = ({ topicFilter }: AclRule): string[] =>
   partsOf(topicFilter).flatMap((part) => claimOf(part) ?? []);

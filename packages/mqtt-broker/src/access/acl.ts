@@ -15,7 +15,7 @@
 //   - A share group's dead letter is readable only if its original topic is too. A bridge's needs no allow rule for its
 //     original topic, but a deny rule that names that topic applies. Dead letters are checked one by one.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
-//   - While new rules await a restart or a confirmation, one of their bounds must also allow a request (interim-rules.ts).
+//   - While new rules await a restart or a confirmation, the previous rules must also allow a request.
 //   - A rule change applies from the next check. Cached verdicts are valid for one generation of the rules.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -35,7 +35,7 @@ import {
 } from './acl-rule.js';
 import type { RuleEntry } from './acl-rule-index.js';
 import { compareEntries, type RuleChanges, RuleTable } from './acl-rule-table.js';
-import type { AclOptions, AnonymousClients, RuleBound } from './auth-options.js';
+import type { AclOptions, PreviousRules } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { decodeLogin, LOGIN_SOURCES } from './login-permissions.js';
 import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
@@ -52,33 +52,8 @@ type ClientRule = readonly [Verdict, topicFilter: string];
 /** The rule that decides a request. A rule of the login belongs to no set. */
 type Match = RuleEntry | Omit<RuleEntry, 'set'>;
 
-/** Stands for the denial by all bounds. */
-const OUT_OF_BOUNDS: Match = { rule: DENY_ALL, position: 0 };
-/** Stands for a rule that may allow the request once a login has identified the client. */
-const AWAITS_LOGIN: Match = { rule: parseConfiguredRule('allow all #'), position: 0 };
+const DENIED_BY_PREVIOUS: Match = { rule: DENY_ALL, position: 0 };
 const UNTIL_RESTART = 'the previous mqtt.acl.rules, which apply until this broker restarts or the change is confirmed';
-
-interface Bound extends Pick<RuleBound, 'replacesRulesFor' | 'keepsSubscriptions'> {
-  readonly rules: readonly AclRule[];
-  readonly byDefault: AclDefault;
-  readonly except: ReadonlySet<string>;
-  readonly bounds: readonly Bound[];
-}
-
-const parseBound = ({ rules, default: byDefault, except, bounds = [], ...flags }: RuleBound): Bound => ({
-  ...flags,
-  rules: rules.map(parseConfiguredRule),
-  byDefault,
-  except: new Set(except),
-  bounds: bounds.map(parseBound),
-});
-
-const IS_AMONG: Readonly<Record<AnonymousClients, (client: ClientIdentity) => boolean>> = {
-  named: ({ claimedName }) => Boolean(claimedName),
-  unnamed: ({ claimedName, due }) => due !== undefined || claimedName === '' || claimedName?.includes('eyJ') === true,
-  withCredentials: ({ claimedName }) => claimedName !== undefined,
-  all: () => true,
-};
 
 const SHARE = '$share/';
 
@@ -102,6 +77,8 @@ interface VerdictCache {
   readonly verdicts: Map<string, Verdict>;
   /** Whether the client has a subscription that is only partly readable. */
   readsPart: boolean;
+  /** An anonymous client under the name that it has sent. */
+  named?: ClientIdentity;
 }
 
 export type AclDefault = Required<AclOptions>['default'];
@@ -116,8 +93,8 @@ export class Acl implements Authorizer {
   /** Share rules use the claims of a login, but not its rules. */
   #usesLoginRules = true;
   #generation = 0;
-  /** Each `acl` has the rules of its bound, followed by the stored rules. */
-  #bounds: readonly (Bound & { readonly acl: Acl })[] = [];
+  /** Its `acl` has the previous rules, followed by the stored rules. */
+  #previous: { readonly options: PreviousRules; readonly acl: Acl } | undefined;
   readonly #byClient = new WeakMap<ClientIdentity, VerdictCache>();
 
   /** `first` holds the configured rules, which are evaluated before the stored rules. */
@@ -133,13 +110,13 @@ export class Acl implements Authorizer {
   }
 
   /** Returns a copy with other rules in some sets, to preview a change. Later changes do not affect it. */
-  with(changes: RuleChanges, byDefault = this.#default): Acl {
+  with(changes: RuleChanges, byDefault = this.#default, previous?: PreviousRules): Acl {
     const other = new Acl([], { default: byDefault, subscriptions: this.#grants });
     other.#shareRules = this.#shareRules;
     other.consumers = this.consumers;
     other.#rules = this.#rules.with(changes);
-    if (changes.size === 0) other.#bounds = this.#bounds;
-    else if (!changes.has(undefined)) other.#bind(this.#bounds);
+    if (changes.size === 0) other.#previous = this.#previous;
+    else other.#limitBy(changes.has(undefined) ? previous : this.previous);
     return other;
   }
 
@@ -148,18 +125,51 @@ export class Acl implements Authorizer {
     return this.with(new Map());
   }
 
-  /** Replaces some sets at once. */
-  update(changes: RuleChanges, byDefault = this.#default, bounds?: readonly RuleBound[]): void {
-    const parsed = bounds?.map(parseBound);
+  /** Replaces some sets at once. `previous` is replaced together with the configured rules. */
+  update(changes: RuleChanges, byDefault = this.#default, previous?: PreviousRules): void {
     this.#default = byDefault;
     this.#rules = this.#rules.update(changes);
-    this.#bind(parsed ?? this.#bounds);
+    this.#limitBy(changes.has(undefined) ? previous : this.previous);
     this.#generation++;
   }
 
-  #bind(bounds: readonly Bound[]): void {
-    this.#bounds = bounds.map((one) => ({ ...one, acl: this.with(new Map([[undefined, one.rules]]), one.byDefault) }));
-    for (const { acl, bounds: inner } of this.#bounds) acl.#bind(inner);
+  #limitBy(previous: PreviousRules | undefined): void {
+    this.#previous = previous && { options: previous, acl: this.withConfigured(previous) };
+  }
+
+  /** Returns a copy in which only this list precedes the stored rules. */
+  withConfigured({ rules, default: byDefault }: Pick<PreviousRules, 'rules' | 'default'>): Acl {
+    return this.with(new Map([[undefined, rules.map(parseConfiguredRule)]]), byDefault);
+  }
+
+  get previous(): PreviousRules | undefined {
+    return this.#previous?.options;
+  }
+
+  /** Returns the identity by which the new rules judge a client. It differs only before the first password login. */
+  judgedAs(client: ClientIdentity): ClientIdentity {
+    const { clientId, username, claimedName, peer, version } = client;
+    if (username !== undefined || !claimedName || !this.previous?.sentNamesOn.includes(peer.listener ?? ''))
+      return client;
+    const cache = this.#cacheOf(client);
+    if (cache.named?.username !== claimedName) cache.named = { clientId, username: claimedName, peer, version };
+    return cache.named;
+  }
+
+  /** Whether a rule with one of these claims may decide a request, because no earlier rule denies all of it. */
+  dependsOn(claims: readonly string[], request: Request): boolean {
+    const { client, action, topic } = request;
+    const uses = (rule: AclRule): boolean => claimsIn(rule).some((name) => claims.includes(name));
+    const deniesAll = (rule: AclRule): boolean =>
+      rule.permission === 'deny' && filtersFor(rule, this.#cacheOf(client).names).some((own) => covers(own, topic));
+    const first = this.#rules
+      .candidates(topic, client)
+      .sort(compareEntries)
+      .find(
+        ({ rule }) =>
+          appliesTo(rule, client, action) && (uses(rule) ? levelsMeet(widestOf(rule), topic) : deniesAll(rule)),
+      );
+    return (first !== undefined && uses(first.rule)) || this.#previous?.acl.dependsOn(claims, request) === true;
   }
 
   get rules(): RuleTable {
@@ -191,9 +201,7 @@ export class Acl implements Authorizer {
     if (request?.topicFilter.startsWith(SHARE))
       return this.whyNotMember(client, request.topicFilter) === undefined ? verdict : 'deny';
     if (verdict === 'allow' || request === undefined) return verdict;
-    const isKept = ({ acl, keepsSubscriptions }: Bound & { readonly acl: Acl }) =>
-      keepsSubscriptions && acl.maySubscribe(client, topicFilter, request) === 'allow';
-    if (this.#grants === 'whole' && !this.#bounds.some(isKept)) return 'deny';
+    if (this.#grants === 'whole') return 'deny';
     if (!hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
     this.#cacheOf(client).readsPart = true;
     return 'allow';
@@ -243,18 +251,17 @@ export class Acl implements Authorizer {
 
   /** Returns the client's rules that may decide about reading a topic of this filter, in order. */
   readRules(client: ClientIdentity, topicFilter: string): Record<'server' | 'login', readonly ClientRule[]> {
-    const { names, login } = this.#cacheOf(client);
+    const judged = this.judgedAs(client);
+    const { names, login } = this.#cacheOf(judged);
     const resolve = (rule: AclRule): ClientRule[] => {
-      const filters = appliesTo(rule, client, 'subscribe') ? filtersFor(rule, names) : [];
+      const filters = appliesTo(rule, judged, 'subscribe') ? filtersFor(rule, names) : [];
       return filters.filter((filter) => levelsMeet(filter, topicFilter)).map((filter) => [rule.permission, filter]);
     };
-    const entries = this.#rules.candidates(topicFilter, client).sort(compareEntries);
+    const entries = this.#rules.candidates(topicFilter, judged).sort(compareEntries);
     return {
       server: entries.flatMap(({ rule }) => resolve(rule)),
       login: login?.rules?.flatMap(resolve) ?? [],
-      ...(this.#bounds.length > 0 && {
-        bounds: this.#boundsOf(client).flatMap((acl) => Object.values(acl.readRules(client, topicFilter)).flat()),
-      }),
+      ...(this.#previous && { previous: this.#previous.acl.readRules(client, topicFilter).server }),
     };
   }
 
@@ -290,11 +297,13 @@ export class Acl implements Authorizer {
     if (original !== undefined) return `dead letters also need permission for their original topic, ${original}`;
     const concerns = action === 'publish' ? concernsName : concernsFilter;
     const decided = this.#decidingRule(client, action, topic, concerns);
-    if (decided === OUT_OF_BOUNDS) return `it is denied by ${UNTIL_RESTART}`;
+    if (decided === DENIED_BY_PREVIOUS) return `it is denied by ${UNTIL_RESTART}`;
     let cause = 'no access rule allows it';
     if (decided !== undefined) {
       const where = 'set' in decided ? '' : ` in ${loginSourceOf(client)}`;
-      const filter = filtersFor(decided.rule, this.#cacheOf(client).names).find((own) => concerns(own, 'deny', topic));
+      const filter = filtersFor(decided.rule, this.#cacheOf(this.judgedAs(client)).names).find((own) =>
+        concerns(own, 'deny', topic),
+      );
       cause = `an access rule${where} denies ${filter}`;
     }
     const request = { client, action, topic };
@@ -307,7 +316,7 @@ export class Acl implements Authorizer {
     for (const concerns of action === 'publish' ? [concernsName] : [concernsFilter, concernsPart]) {
       const decided = this.#decidingRule(client, action, topic, concerns);
       if ((decided?.rule.permission ?? this.defaultFor(client)) !== verdict) continue;
-      if (decided === OUT_OF_BOUNDS || decided === AWAITS_LOGIN) return UNTIL_RESTART;
+      if (decided === DENIED_BY_PREVIOUS) return UNTIL_RESTART;
       if (decided !== undefined) return `rule ${decided.position + 1} of ${listOf(decided, client)}`;
       const hasLoginRules = this.#cacheOf(client).login?.rules !== undefined;
       if (hasLoginRules)
@@ -355,33 +364,19 @@ export class Acl implements Authorizer {
   }
 
   #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): Match | undefined {
-    const decided = this.#firstMatch(client, action, topic, concerns);
-    if (this.#bounds.length === 0) return decided;
+    if (this.#previous === undefined) return this.#firstMatch(client, action, topic, concerns);
+    const decided = this.#firstMatch(this.judgedAs(client), action, topic, concerns);
+    const { acl: previous, options } = this.#previous;
+    const { users, unconfirmedDefault } = options;
+    const isLimited =
+      users === 'all' ||
+      users.includes(client.username ?? '') ||
+      (!decided && unconfirmedDefault !== undefined && this.defaultFor(client, unconfirmedDefault) === 'deny');
     const needsNoRule = concerns === concernsBridged || (action === 'publish' && isOwnState(client.clientId, topic));
-    const allows = (acl: Acl, match: Match | undefined, who = client): boolean =>
-      (match?.rule.permission ?? (needsNoRule ? 'allow' : acl.defaultFor(who))) === 'allow';
-    const isWithin = (acl: Acl, who = client): boolean =>
-      allows(acl, acl.#decidingRule(who, action, topic, concerns), who);
-    const isAllowed = allows(this, decided);
-    if (!isAllowed && !this.#afterLogin(client).some(({ acl, who }) => isWithin(acl, who))) return decided;
-    if (this.#boundsOf(client).some((acl) => isWithin(acl))) return isAllowed ? decided : AWAITS_LOGIN;
-    return isAllowed ? OUT_OF_BOUNDS : decided;
-  }
-
-  #boundsOf({ username = '' }: ClientIdentity): Acl[] {
-    return this.#bounds.flatMap(({ acl, except, replacesRulesFor }) =>
-      replacesRulesFor || except.has(username) ? [] : acl,
-    );
-  }
-
-  /** Returns the rules that may apply to an anonymous client after the restart, each with the identity to check. */
-  #afterLogin(client: ClientIdentity): { readonly acl: Acl; readonly who: ClientIdentity }[] {
-    if (client.username !== undefined) return [];
-    const { clientId, claimedName: username, peer, version } = client;
-    return this.#bounds.flatMap(({ acl, replacesRulesFor: clients }) => {
-      if (clients === undefined || !IS_AMONG[clients](client)) return [];
-      return { acl, who: clients === 'named' ? { clientId, username, peer, version } : client };
-    });
+    const allows = (acl: Acl, match: Match | undefined): boolean =>
+      (match?.rule.permission ?? (needsNoRule ? 'allow' : acl.defaultFor(client))) === 'allow';
+    if (!isLimited || !allows(this, decided)) return decided;
+    return allows(previous, previous.#firstMatch(client, action, topic, concerns)) ? decided : DENIED_BY_PREVIOUS;
   }
 
   #firstMatch(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): Match | undefined {
@@ -403,8 +398,8 @@ export class Acl implements Authorizer {
   }
 
   /** The verdict if no rule matches. */
-  defaultFor(client: ClientIdentity): Verdict {
-    if (this.#default !== 'deny-with-rules') return this.#default;
+  defaultFor(client: ClientIdentity, byDefault = this.#default): Verdict {
+    if (byDefault !== 'deny-with-rules') return byDefault;
     if (this.#rules.size > 0) return 'deny';
     return client.loginPermissions !== undefined && this.#cacheOf(client).login?.rules ? 'deny' : 'allow';
   }

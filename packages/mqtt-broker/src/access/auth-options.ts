@@ -74,28 +74,47 @@ export interface AclOptions {
   readonly shareRules?: readonly string[] | undefined;
   /** An external HTTP service that must also approve each request that the rules allow. Default: none. */
   readonly http?: HttpAuthorizerOptions | undefined;
-  /** @internal If there are any, one of them must also allow a request (interim-rules.ts). */
-  readonly bounds?: readonly RuleBound[];
+  /** @internal */
+  readonly previous?: PreviousRules | undefined;
 }
 
-/** @internal A list that takes the place of the configured rules. */
-export interface RuleBound extends Required<Pick<AclOptions, 'rules' | 'default'>> {
-  /** The users to whom it allows nothing. An empty name stands for anonymous clients. */
-  readonly except?: readonly string[];
-  readonly bounds?: readonly RuleBound[];
-  /** Set if it is no bound, but allows these anonymous clients what the rules may allow them after the restart. */
-  readonly replacesRulesFor?: AnonymousClients;
-  /** Whether a subscription that it allows may be partly readable, although `subscriptions` is still `whole`. */
-  readonly keepsSubscriptions?: boolean;
-}
+type RuleList = Required<Pick<AclOptions, 'rules' | 'default'>>;
 
 /**
- * @internal Anonymous clients that a login may identify after the restart:
- *   - `named`: those that have sent a user name. They are checked under that name.
- *   - `unnamed`: those with a token, or a password without a name, and the senders of wills and delayed messages.
- *   - `withCredentials`: those that have sent a user name or a password.
+ * @internal What the settings that await a restart may change about a verdict:
+ *   - `names`: any client may get another name, other claims or another login.
+ *   - `anonymous`: an anonymous client may get a name.
+ *   - `sentNames`: an anonymous client may get the name that it has sent.
+ *   - `loginRules`: a login may bring other rules.
+ *   - `parts`: a subscription may be granted although it is only partly readable.
  */
-export type AnonymousClients = 'named' | 'unnamed' | 'withCredentials' | 'all';
+export type PendingInput = 'names' | 'anonymous' | 'sentNames' | 'loginRules' | 'parts';
+
+/**
+ * @internal The last rules that applied in full. Until a restart or a confirmation, they must also allow a request. An
+ * empty user name stands for anonymous clients.
+ */
+export interface PreviousRules extends RuleList {
+  /** The users to whom they apply. */
+  readonly users: readonly string[] | 'all';
+  /** The default that awaits a confirmation. They also apply to each request that it would deny. */
+  readonly unconfirmedDefault?: AclOptions['default'] | undefined;
+  /**
+   * The listeners on which the new rules judge an anonymous client by the name that it has sent. An empty name stands
+   * for those without `auth` options of their own.
+   */
+  readonly sentNamesOn: readonly string[];
+  readonly pending: readonly PendingInput[];
+  /** Later rules that have applied to some users. They grant nothing, but can make a denial provisional. */
+  readonly granted: readonly (RuleList & { readonly except: readonly string[] })[];
+}
+
+/** @internal The claims that the running logins supply. */
+export interface LoginClaims {
+  readonly jwt: readonly string[];
+  readonly lists: readonly string[];
+  readonly http: readonly string[];
+}
 
 /** Returns the claims that the logins supply. */
 export const claimNames = ({ jwt, http }: AuthOptions): string[] => [...(jwt?.claims ?? []), ...(http?.claims ?? [])];

@@ -15,7 +15,14 @@ import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.j
 import type { RuleChanges } from './acl-rule-table.js';
 import { RuleWarningCache } from './acl-rule-warnings.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
-import { AUTH_METHODS, type AuthMethod, type AuthOptions, claimNames, type RuleBound } from './auth-options.js';
+import {
+  AUTH_METHODS,
+  type AuthMethod,
+  type AuthOptions,
+  claimNames,
+  type LoginClaims,
+  type PreviousRules,
+} from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
 import { CertificateAuthenticator } from './certificate-authenticator.js';
@@ -67,6 +74,10 @@ export interface Access extends AuthMethods {
   readonly hasLoginPermissions?: boolean;
   /** The claims that rules can use. */
   readonly claims?: readonly string[];
+  /** @internal Returns those of the claims that their running login does not supply yet. */
+  newClaims?(claims: LoginClaims): string[];
+  /** @internal Applies to later logins. */
+  setClaims?(claims: LoginClaims): void;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
   readonly httpAuthorizer?: Pick<HttpAuthorizer, 'recheck'> | undefined;
@@ -76,7 +87,7 @@ export interface Access extends AuthMethods {
    * Replaces the configured rules and rereads `files`. Errors: INVALID_OPTION, in which case nothing has
    * changed.
    */
-  reload(rules: readonly string[], byDefault?: AclDefault, bounds?: readonly RuleBound[]): Promise<void>;
+  reload(rules: readonly string[], byDefault?: AclDefault, previous?: PreviousRules): Promise<void>;
   /**
    * Previews the ACL with the named rule set replaced by `rules`, which may be empty. Without a name, they replace the
    * configured rules. `changed` lists the added, removed and reordered rules. Errors: INVALID_OPTION.
@@ -85,6 +96,7 @@ export interface Access extends AuthMethods {
     name: string | undefined,
     rules: readonly string[],
     byDefault?: AclDefault,
+    previous?: PreviousRules,
   ): { readonly acl: Acl; readonly changed: readonly AclRule[] };
   /** Returns a warning for each active rule that is ambiguous or never applies. */
   warnings(): readonly string[];
@@ -138,16 +150,22 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
   const listeners: (() => void)[] = [];
   const warnings = trackWarnings(acl, deps);
-  const update = (changes: RuleChanges, byDefault?: AclDefault, bounds?: readonly RuleBound[]): void => {
+  const update = (changes: RuleChanges, byDefault?: AclDefault, previous?: PreviousRules): void => {
     const changed = [...changes].flatMap(([set, after]) => [...acl.rules.rulesOf(set), ...after]);
-    acl.update(changes, byDefault, bounds);
+    acl.update(changes, byDefault, previous);
     warnings.refresh(changed);
     for (const listener of listeners) listener();
   };
-  update(new Map([[undefined, rules.map(parse)]]), undefined, aclOptions.bounds);
+  update(new Map([[undefined, rules.map(parse)]]), undefined, aclOptions.previous);
   const files: Opening['files'] = [];
-  const reload: Access['reload'] = async (given, byDefault, bounds = []) => {
-    update(new Map([[undefined, given.map(parse)]]), byDefault, bounds);
+  let logins = options;
+  const onClaims: Opening['onClaims'] = [];
+  const reload: Access['reload'] = async (given, byDefault, previous) => {
+    update(
+      new Map([[undefined, given.map(configuredRuleParser({ ...logins, acl: { previous } }))]]),
+      byDefault,
+      previous,
+    );
     await warnings.refreshed;
     for (const file of files) await file.reload();
   };
@@ -166,7 +184,17 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     if (acl.rules.size <= STARTUP_WARNINGS_RULES_MAX) await warnings.refreshed;
     const revocations = new RevocationTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
     const backpressure = new LoginBackpressure();
-    const opening: Opening = { options, deps, closers, files, services, revocations, backpressure, opened: new Map() };
+    const opening: Opening = {
+      options,
+      deps,
+      closers,
+      files,
+      services,
+      revocations,
+      backpressure,
+      onClaims,
+      opened: new Map(),
+    };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
     return {
       authenticators,
@@ -176,17 +204,30 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       revocations,
       backpressure,
       acl,
-      hasLoginPermissions: (options.jwt?.aclClaim ?? options.http?.aclField ?? claimNames(options)[0]) !== undefined,
-      claims: claimNames(options),
+      get hasLoginPermissions() {
+        return (options.jwt?.aclClaim ?? options.http?.aclField ?? claimNames(logins)[0]) !== undefined;
+      },
+      get claims() {
+        return claimNames(logins);
+      },
+      newClaims: (claims) =>
+        (['jwt', 'http'] as const).flatMap((from) =>
+          claims[from].filter((one) => logins[from] && !logins[from].claims?.includes(one)),
+        ),
+      setClaims: (claims) => {
+        const { jwt, http: service } = options;
+        logins = { jwt: jwt && { ...jwt, claims: claims.jwt }, http: service && { ...service, claims: claims.http } };
+        for (const set of onClaims) set(claims);
+      },
       authorizer: httpAuthorizer ? both(acl, httpAuthorizer) : acl,
       httpAuthorizer,
       problems: () => services.flatMap(({ problem }) => problem ?? []),
       close,
       reload,
-      rulesWith: (name, lines, byDefault) => {
-        const after = lines.map(name === undefined ? parse : parseStoredRule);
+      rulesWith: (name, lines, byDefault, previous) => {
+        const after = lines.map(name === undefined ? parseConfiguredRule : parseStoredRule);
         return {
-          acl: acl.with(new Map([[name, after]]), byDefault),
+          acl: acl.with(new Map([[name, after]]), byDefault, previous),
           changed: changedRules(acl.rules.rulesOf(name), after),
         };
       },
@@ -202,6 +243,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
 
 /** The parser also rejects a claim that no authenticator supplies. */
 export function configuredRuleParser(options: AuthOptions): (line: string) => AclRule {
+  if (options.acl?.previous) return parseConfiguredRule; // the login with that claim may await the restart
   return (line) => checkClaims(parseConfiguredRule(line), claimNames(options));
 }
 
@@ -306,6 +348,7 @@ interface Opening {
   readonly files: (FileStatus & { reload(): Promise<unknown> })[];
   readonly services: { readonly problem: string | undefined }[];
   readonly revocations: RevocationTracker;
+  readonly onClaims: ((claims: LoginClaims) => void)[];
   /** The methods that listeners share, with their caches and queues. */
   readonly opened: Map<string, OpenedMethod>;
 }
@@ -349,6 +392,7 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
       clock,
     );
     opening.services.push(authenticator);
+    opening.onClaims.push((claims) => authenticator.setClaims(claims.http));
     return { authenticator };
   }
   if (policy.listenerFile === undefined) return await openUsers(opening);
@@ -360,12 +404,13 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
 
 async function openJwt(
   jwt: JwtOptions,
-  { deps, closers, files, services, revocations }: Opening,
+  { deps, closers, files, services, revocations, onClaims }: Opening,
 ): Promise<Authenticator> {
   const { JwtAuthenticator } = await import('./jwt-authenticator.js'); // only tokens need jose
   const authenticator = await JwtAuthenticator.open(jwt, deps.clock, deps.logger, (ids) => revocations.add('key', ids));
   closers.push(authenticator);
   services.push(authenticator);
+  onClaims.push((claims) => authenticator.setClaims(claims.jwt, claims.lists));
   const { keyFile } = authenticator;
   if (keyFile === undefined) return authenticator;
   keyFile.watch();

@@ -27,6 +27,9 @@ export interface ClientIdentity {
   readonly due?: 'will' | 'delayed message';
 }
 
+/** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
+export const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+
 export type Verdict = 'allow' | 'deny';
 
 /** `undecided` means that the authorizer did not respond. The request is neither allowed nor permanently denied. */

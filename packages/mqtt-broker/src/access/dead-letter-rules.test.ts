@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { Acl } from './acl.js';
 import { parseAclRule } from './acl-rule.js';
+import { OFFLINE_CLIENT } from './authorizer.js';
 import { narrowLogin } from './login-permissions.js';
-import { OFFLINE_CLIENT } from './policy-permissions.js';
 
 const ALLOW = 'allow subscribe $refused/#';
 

@@ -51,7 +51,7 @@ export class HttpAuthenticator implements Authenticator {
   readonly #http: AuthHttpClient;
   readonly #cacheMs: number;
   readonly #clock: Clock;
-  readonly #fields: LoginFields;
+  #fields: LoginFields;
   readonly #hashKey = randomBytes(32);
   readonly #cache = new LRUCache<string, { readonly result: Authentication; readonly untilMs: number }>({
     max: CACHE_ENTRIES_MAX,
@@ -75,6 +75,12 @@ export class HttpAuthenticator implements Authenticator {
   /** Set while the service is failing or overloaded. */
   get problem(): string | undefined {
     return this.#http.health.problem;
+  }
+
+  /** @internal Applies to later logins. */
+  setClaims(claims: readonly string[]): void {
+    if (claims.some((name) => !this.#fields.claims?.includes(name))) this.#cache.clear();
+    this.#fields = { ...this.#fields, claims };
   }
 
   async authenticate(credentials: Credentials): Promise<Authentication> {

@@ -60,7 +60,7 @@ const CLOCK_TOLERANCE_SECONDS = 5;
 type Keys = WatchedFiles<readonly JwtKey[]> | RemoteKeySet;
 
 export class JwtAuthenticator implements Authenticator {
-  readonly #options: JwtOptions;
+  #options: JwtOptions;
   readonly #clock: Clock;
   readonly #keys: Keys;
 
@@ -78,6 +78,11 @@ export class JwtAuthenticator implements Authenticator {
   /** Set while the JWKS URL is failing. */
   get problem(): string | undefined {
     return this.#keys instanceof RemoteKeySet ? this.#keys.problem : undefined;
+  }
+
+  /** @internal Applies to later logins. */
+  setClaims(claims: readonly string[], listClaims: readonly string[]): void {
+    this.#options = { ...this.#options, claims, listClaims };
   }
 
   close(): void {

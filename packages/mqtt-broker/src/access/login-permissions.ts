@@ -141,6 +141,15 @@ export function decodeLogin(text: string): LoginPermissions {
   }
 }
 
+/** Gives those of the claims that a login lacks an unusable value, which the rules treat alike. */
+export function withEmptyClaims(text: string | undefined, names: readonly string[]): string {
+  const login: LoginPermissions<string> = text === undefined ? { source: 'jwt', claims: {} } : JSON.parse(text);
+  return JSON.stringify({
+    ...login,
+    claims: { ...Object.fromEntries(names.map((name) => [name, null])), ...login.claims },
+  });
+}
+
 /** Drops the rules that cannot decide about these topics or filters, so that a stored copy is small. */
 export function narrowLogin(
   text: string | undefined,

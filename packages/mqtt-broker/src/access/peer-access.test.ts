@@ -74,20 +74,3 @@ it('publishes a due message that a peer would publish', () => {
   const { peers } = access([RED], withRules(RED, BLUE));
   expect(['blue/a', 'green/a'].map((topic) => peers.wouldPublish(ann, topic))).toEqual([true, false]);
 });
-
-const OWN = `allow all red/\${username}`;
-it.each([
-  ['a filter that a name may allow', [], [OWN], 'red/ann', true],
-  ['a part that a name may allow', [], [OWN, BLUE], '#', true],
-  ['a rule for one user', [RED], ['allow all user=ann red/#'], 'red/a', true],
-  ['a denial of anonymous clients', [RED], ['deny all user="" #', RED], 'red/a', true],
-  ['a filter that no name allows', [], [OWN], 'blue/a', false],
-  ['a denial of all clients', [], [SECRET, OWN], 'red/secret', false],
-  ['unchanged rules', [OWN, BLUE], [OWN, BLUE], '#', false],
-])('before a first login: %s', (_name, before, after, filter, isContested) => {
-  const of = (rules: string[]) => ({ rules, default: 'deny-with-rules' as const });
-  const differences = { rules: [], hasOthers: false, pendingLogin: { before: of(before), after: of(after) } };
-  const anonymous = identityOf({ clientId: 'billing', username: undefined });
-  expect(access(after, differences, anonymous).contests(filter)).toBe(isContested);
-  expect(access(after, differences).contests(filter)).toBe(false);
-});

@@ -1,15 +1,14 @@
 // Decides whether a denial may delete data. Each broker of a cluster may read its own configuration file, so another
 // broker may allow what this one denies. Such a denial is "contested": the client is refused, but its subscription and
-// messages are kept. The same applies to an anonymous client that may get a username from a login that awaits this
-// broker's restart. A denial by rules that all brokers share is final, unless a differing setting changes what those
+// messages are kept. A denial by rules that all brokers share is final, unless a differing setting changes what those
 // rules decide.
 
 import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type Acl, type AclDefault, plainNamesOf } from './acl.js';
-import { type AclRule, filtersFor, parseConfiguredRule, widenRule } from './acl-rule.js';
+import { type AclRule, filtersFor, parseConfiguredRule } from './acl-rule.js';
 import type { ClientIdentity } from './authorizer.js';
 
-export interface ConfiguredRules {
+interface ConfiguredRules {
   readonly rules: readonly string[];
   readonly default: AclDefault;
 }
@@ -32,8 +31,6 @@ export interface AccessDifferences {
   readonly hasOthers: boolean;
   /** How those differences affect the verdicts of the rules. Default: `unknown`. */
   readonly ruleInputs?: readonly RuleInput[];
-  /** This broker's earlier and current rules, while its first login awaits a restart. */
-  readonly pendingLogin?: { readonly before: ConfiguredRules; readonly after: ConfiguredRules } | undefined;
 }
 
 export const NO_DIFFERENCES: AccessDifferences = { rules: [], hasOthers: false };
@@ -48,8 +45,6 @@ export class PeerAccess {
   readonly #ownAcl: Acl;
   #differences = NO_DIFFERENCES;
   #peers: readonly PeerAcl[] = [];
-  /** While a first login awaits a restart: the earlier rules, and the new rules as they would apply to any user. */
-  #aclsAroundLogin: readonly PeerAcl[] | undefined;
 
   constructor(own: Acl) {
     this.#ownAcl = own;
@@ -70,16 +65,13 @@ export class PeerAccess {
         widening: wideningRules(own, rules),
       };
     };
-    const { pendingLogin } = differences;
     this.#peers = differences.rules.map(aclOf);
-    this.#aclsAroundLogin = pendingLogin && [pendingLogin.before, forAnyUser(pendingLogin.after)].map(aclOf);
   }
 
   /** Whether another broker may keep this subscription, or one of its messages, although this one does not. */
   contests(client: ClientIdentity, filter: string, request: { topicFilter: string }, isDenied: boolean): boolean {
     const { hasOthers } = this.#differences;
-    const aroundLogin = client.username === undefined ? this.#aclsAroundLogin : undefined;
-    if (!hasOthers && this.#peers.length === 0 && aroundLogin === undefined) return false;
+    if (!hasOthers && this.#peers.length === 0) return false;
     if (!isDenied && this.#ownAcl.mayRead(client, filter) === 'allow') return false;
     const isDoubtful = hasOthers && (isDenied || client.loginPermissions !== undefined);
     if (isDoubtful && !this.#followsFromRules(client, filter, request, { isDenied })) return true;
@@ -89,7 +81,7 @@ export class PeerAccess {
       if (isDenied || (acl.defaultFor(client) === 'allow' && this.#ownAcl.defaultFor(client) === 'deny')) return true;
       return widening.some((rule) => filtersFor(rule, plainNamesOf(client)).some(mayApply));
     };
-    return this.#peers.some(keepsMore) || aroundLogin?.every(keepsMore) === true;
+    return this.#peers.some(keepsMore);
   }
 
   /** Whether the same rules give the same verdict on every broker, whatever else differs. */
@@ -120,15 +112,6 @@ export class PeerAccess {
     if (this.#peers.length === 0 || this.#ownAcl.mayPublish(client, topicName) === 'allow') return false;
     return this.#peers.some(({ acl }) => acl.mayPublish(client, topicName) === 'allow');
   }
-}
-
-/** Returns rules that allow an anonymous client whatever these may allow to some user. */
-function forAnyUser(configured: ConfiguredRules): ConfiguredRules {
-  const rules = configured.rules.map(parseConfiguredRule).flatMap((rule) => {
-    const widened = widenRule(rule, ['username']);
-    return rule.permission === 'allow' || widened === rule.line ? widened : [];
-  });
-  return { rules, default: configured.default };
 }
 
 /** A rule that cannot be parsed comes from a later release, and is assumed to allow everything. */

@@ -11,22 +11,22 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { Acl } from './acl.js';
+import type { AclRule } from './acl-rule.js';
 import {
   type Authorizer,
   both,
   bridgeAuthorizer,
   type ClientIdentity,
   type Decision,
+  OFFLINE_CLIENT,
   reservedTopicsAuthorizer,
   type Verdict,
 } from './authorizer.js';
 import { isBridge } from './bridge-client-id.js';
 import type { HttpAuthorizer } from './http-authorizer.js';
 import { PeerAccess } from './peer-access.js';
+import { ProvisionalDenials } from './provisional-denials.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
-
-/** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
-export const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 
 type Login = Pick<ClientIdentity, 'clientId' | 'username' | 'loginPermissions'>;
 
@@ -66,6 +66,9 @@ export interface CurrentPermissions {
   readonly changes: number;
   readonly acl?: Acl;
   readonly peers?: PeerAccess;
+  readonly provisional?: ProvisionalDenials;
+  /** Called when all connected clients have been checked against the current rules. */
+  onRechecked?(): void;
   /** Decides whether a will or delayed message that is now due may be published. */
   mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict;
   /** Undefined if there is no authorizer to wait for, so that maySubscribe() is final. */
@@ -82,12 +85,15 @@ export interface CurrentPermissions {
 
 export class PolicyPermissions implements CurrentPermissions {
   readonly peers: PeerAccess;
+  readonly provisional: ProvisionalDenials;
   readonly #acl: Acl;
   readonly #application: Authorizer | undefined;
   #authorizer: Authorizer;
   readonly #checks: SubscriptionChecks | undefined;
   #hasAuthorizer: boolean;
   #changes = 0;
+  /** The rules against which all connected clients were last checked. */
+  #rechecked: { readonly asOf: number; readonly rules: Pick<Acl, 'mayRead'> };
 
   constructor(
     acl: Acl,
@@ -97,6 +103,8 @@ export class PolicyPermissions implements CurrentPermissions {
     const ruled = both(deps?.reserved ?? reservedTopicsAuthorizer, acl);
     this.#acl = acl;
     this.peers = new PeerAccess(acl);
+    this.provisional = new ProvisionalDenials(acl);
+    this.#rechecked = { asOf: 0, rules: acl.snapshot() };
     this.#application = application;
     this.#authorizer = application === undefined ? ruled : both(ruled, application);
     const http = deps?.http;
@@ -118,9 +126,11 @@ export class PolicyPermissions implements CurrentPermissions {
     this.#hasAuthorizer = true;
   }
 
-  /** Returns the permissions that clients would have under another ACL. */
-  under(acl: Acl): PolicyPermissions {
-    return new PolicyPermissions(acl, this.#application);
+  /** Returns the permissions that clients would have under another ACL, and with further claims. */
+  under(acl: Acl, changed: readonly AclRule[] = [], addedClaims: readonly string[] = []): PolicyPermissions {
+    const other = new PolicyPermissions(acl, this.#application);
+    other.provisional.previewAfter(this.provisional, changed, addedClaims);
+    return other;
   }
 
   /** Returns the reason if the access rules deny the request. */
@@ -148,13 +158,19 @@ export class PolicyPermissions implements CurrentPermissions {
   changed(): void {
     this.#changes++;
     this.peers.update();
+    this.provisional.update();
   }
 
-  mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict {
+  onRechecked(): void {
+    this.#rechecked = { asOf: this.#changes, rules: this.#acl.snapshot() };
+  }
+
+  mayPublish(who: Login & Partial<ClientIdentity>, message: Will): Verdict {
     const packet = { ...message, dup: false, packetId: 0 };
     const client = { ...OFFLINE_CLIENT, ...who };
     const ask = () => this.#authorizerFor(who).mayPublish(client, message.topicName, packet);
-    return synchronously(ask) === 'deny' && !this.peers.wouldPublish(client, message.topicName) ? 'deny' : 'allow';
+    if (synchronously(ask) !== 'deny' || this.peers.wouldPublish(client, message.topicName)) return 'allow';
+    return who.due && this.provisional.ofPublish(client, message.topicName) ? 'allow' : 'deny';
   }
 
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision {
@@ -167,7 +183,11 @@ export class PolicyPermissions implements CurrentPermissions {
   }
 
   mayRead(client: ClientIdentity, topicName: string): Verdict {
-    return isBridge(client.clientId) ? 'allow' : this.#acl.mayRead(client, topicName);
+    if (isBridge(client.clientId) || this.#acl.mayRead(client, topicName) === 'allow') return 'allow';
+    // The recheck takes several turns. Until it has disconnected the client, a provisional denial would skip messages.
+    const { asOf, rules } = this.#rechecked;
+    const awaitsRecheck = asOf !== this.#changes && this.provisional.ofSubscription(client, topicName) !== undefined;
+    return awaitsRecheck ? rules.mayRead(client, topicName) : 'deny';
   }
 
   readsPart(client: ClientIdentity): boolean {

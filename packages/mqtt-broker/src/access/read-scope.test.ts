@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { Acl } from './acl.js';
 import { parseConfiguredRule } from './acl-rule.js';
-import { OFFLINE_CLIENT } from './policy-permissions.js';
+import { OFFLINE_CLIENT } from './authorizer.js';
 import { type ReadScope, readsAllOf } from './read-scope.js';
 
 const topicsOf = (levels: number): string[] =>

@@ -12,7 +12,7 @@ import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import type { Acl } from './acl.js';
 import type { ClientIdentity, Verdict } from './authorizer.js';
-import { OFFLINE_CLIENT } from './policy-permissions.js';
+import { OFFLINE_CLIENT } from './authorizer.js';
 
 /** A client, which need not be connected, and the filters that it reads. */
 export interface ReadScope {
@@ -52,26 +52,53 @@ export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean 
   const first = permissionsOf(acl, one);
   const second = permissionsOf(acl, other);
   return other.topicFilters.flatMap(partsOf).every((part) => {
-    const { filter, prefix } = part;
+    const { filter } = part;
     if (first.mayRead(filter)) return true;
     const own = ruleLists(acl, first.client, part);
     const others = ruleLists(acl, second.client, part);
     // A login can change the default, even if none of its rules applies.
     const isSame = one.loginPermissions === other.loginPermissions && isDeepStrictEqual(own, others);
     if (isSame && one.topicFilters.includes(filter)) return true;
-    const rules = [...own, ...others].flat();
-    const kinds = prefix === undefined ? ['#'] : ['#', ...ORIGINAL_KINDS.map((kind) => prefix + kind)];
-    const all = [...rules.map(([, rule]) => rule), ...one.topicFilters, ...kinds, filter];
-    const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
-    const denied = filtersOf(own.flat(), 'deny');
     const isMissed = (topic: string): boolean => second.mayRead(topic) && !first.mayRead(topic);
-    const combine = (chosen: string[][], next: string[]): string[][] =>
-      chosen.flatMap((some) =>
-        next.filter((rule) => some.every((known) => levelsMeet(known, rule))).map((rule) => [...some, rule]),
-      );
-    const allowed = [kinds, ...others.map((list) => filtersOf(list, 'allow'))].reduce(combine, [[filter]]);
-    return !allowed.some((some) => combine([some], denied).some((met) => generalTopics(met, levelsMax).some(isMissed)));
+    return !someTopic(part, { own, others, filters: one.topicFilters }, isMissed);
   });
+}
+
+/** Returns whether a client loses a topic of the filter for which `counts` holds. That may depend on the new rules. */
+export function losesTopic(
+  client: ClientIdentity,
+  topicFilter: string,
+  { before, after }: Readonly<Record<'before' | 'after', Acl>>,
+  counts: (topic: string) => boolean,
+): boolean {
+  const isLost = (topic: string): boolean =>
+    covers(topicFilter, topic) &&
+    after.mayRead(client, topic) === 'deny' &&
+    before.mayRead(client, topic) === 'allow' &&
+    counts(topic);
+  return partsOf(topicFilter).some((part) => {
+    const own = ruleLists(after, client, part);
+    return someTopic(part, { own, others: [...ruleLists(before, client, part), own[0] ?? []], filters: [] }, isLost);
+  });
+}
+
+/** Tries the most general topics that match a deny rule of `own`, and an allow rule in each of `others`. */
+function someTopic(
+  { filter, prefix }: Part,
+  { own, others, filters }: Record<'own' | 'others', RuleList[]> & { readonly filters: readonly string[] },
+  isMissed: (topic: string) => boolean,
+): boolean {
+  const rules = [...own, ...others].flat();
+  const kinds = prefix === undefined ? ['#'] : ['#', ...ORIGINAL_KINDS.map((kind) => prefix + kind)];
+  const all = [...rules.map(([, rule]) => rule), ...filters, ...kinds, filter];
+  const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
+  const denied = filtersOf(own.flat(), 'deny');
+  const combine = (chosen: string[][], next: string[]): string[][] =>
+    chosen.flatMap((some) =>
+      next.filter((rule) => some.every((known) => levelsMeet(known, rule))).map((rule) => [...some, rule]),
+    );
+  const allowed = [kinds, ...others.map((list) => filtersOf(list, 'allow'))].reduce(combine, [[filter]]);
+  return allowed.some((some) => combine([some], denied).some((met) => generalTopics(met, levelsMax).some(isMissed)));
 }
 
 function ruleLists(acl: Acl, client: ClientIdentity, { filter, prefix, original }: Part): RuleList[] {

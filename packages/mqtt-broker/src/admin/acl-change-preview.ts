@@ -12,6 +12,7 @@ import { type AclRule, filtersFor } from '../access/acl-rule.js';
 import type { ClientIdentity, Verdict } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
+import type { Awaited } from '../access/provisional-denials.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { Session } from '../session/session.js';
@@ -46,6 +47,8 @@ export interface PermissionComparison {
   readonly changed: readonly AclRule[];
   /** The maximum number of changes to list. Lost and gained permissions are counted separately. */
   readonly limit: number;
+  /** @internal Is told of each provisional denial, which does not count as a change. */
+  readonly onProvisional?: (client: ClientIdentity, awaited: Awaited) => void;
 }
 
 interface Compared {
@@ -71,6 +74,12 @@ export async function comparePermissions(
   let more = 0;
   await forEachTimeSliced(deps.clock, usesOf(deps, compared.before), (use) => {
     if (use === undefined) return;
+    const { provisional } = compared.after;
+    const awaited =
+      use.action === 'publish'
+        ? provisional.ofPublish(use.client, use.topic)
+        : provisional.ofSubscription(use.client, withoutPrefix(use.topic), { topicFilter: use.topic });
+    if (awaited !== undefined) return compared.onProvisional?.(use.client, awaited);
     for (const change of changesOf(use, compared)) {
       const { clientId, action, topic, was, becomes } = change;
       const changes = was === 'allow' || becomes === 'deny' ? lost : gained;
@@ -134,9 +143,12 @@ function changesOf(
 }
 
 function verdictFor({ client, action, topic }: Use, permissions: PolicyPermissions): PermissionLevel {
-  const { clientId, username, loginPermissions } = client;
+  const { clientId, username, loginPermissions, claimedName, peer } = client;
   if (action === 'publish')
-    return permissions.mayPublish({ clientId, username, loginPermissions }, { ...MESSAGE, topicName: topic });
+    return permissions.mayPublish(
+      { clientId, username, loginPermissions, claimedName, peer },
+      { ...MESSAGE, topicName: topic },
+    );
   const filter = withoutPrefix(topic);
   if (permissions.maySubscribe(client, filter, { ...OPTIONS, topicFilter: topic }) === 'deny') return 'deny';
   return permissions.mayRead(client, filter) === 'allow' ? 'allow' : 'part';

@@ -291,6 +291,11 @@ export class ShareGroupAdmin {
     this.#deps.queues.checkDeletion(group);
   }
 
+  /** @internal Whether the stored declaration has the options of this broker's entry. */
+  isEntryStored(group: string): boolean {
+    return this.#deps.queues.isEntryStored(group);
+  }
+
   /** @internal Describes the filters of these entries that do not take effect. Errors: INVALID_OPTION. */
   unappliedFilters(configured: ConfiguredQueues): string[] {
     return resolveQueueEntries(configured).flatMap((entry) => this.#deps.queues.describeUnapplied(entry) ?? []);

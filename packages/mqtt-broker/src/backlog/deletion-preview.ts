@@ -171,6 +171,11 @@ export class DeletionPreview {
       const ended: ActiveSubscription[] = [];
       let isAffected = false;
       for (const one of session.subscriptions.values()) {
+        // The client is disconnected, so its whole session stays.
+        if (change.after.provisional.ofSubscription(client, one.target.filter, one.record)) {
+          isAffected = false;
+          break;
+        }
         if (isDenied(one, change.after) && !isDenied(one, change.before)) ended.push(one);
         isAffected ||= ended.length > 0 || mayNarrow(one.target.filter, client, change);
         yield;

@@ -2,6 +2,7 @@
 // client id need not be unique. Otherwise the users, rules, hooks, plug-ins and bans of MQTT clients apply:
 //   - A stream is authorized as a subscription to its filter, and again after each permission change.
 //   - A message is delivered only if a granted filter matches it, and the hooks and access rules allow it.
+//   - A provisional denial closes the connection, so that the client skips no message.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -173,7 +174,8 @@ export class ClientReader implements ClientIdentity {
   async authorize(stream: StreamInfo): Promise<MessageFilter | Exclude<Decision, 'allow'>> {
     assert(this.#isAdmitted, 'a reader must log in first');
     const { permissions, clock } = this.#deps.connections;
-    const basis = JSON.stringify([permissions?.changes, stream.topicFilters]);
+    const asOf = permissions?.changes;
+    const basis = JSON.stringify([asOf, stream.topicFilters]);
     let grant = this.#grants.get(stream.id);
     if (grant?.basis !== basis || (grant.filters === 'deny' && clock.now() - grant.atMs >= DENIAL_MS)) {
       const filters = await this.#grantedFilters(stream);
@@ -181,7 +183,7 @@ export class ClientReader implements ClientIdentity {
       grant = { basis, atMs: clock.now(), filters };
       this.#grants.set(stream.id, grant);
     }
-    return grant.filters === 'deny' ? 'deny' : this.#messageFilter(stream, grant.filters);
+    return grant.filters === 'deny' ? 'deny' : this.#messageFilter(stream, grant.filters, asOf);
   }
 
   /** The last filter of the stream must be granted. A hook or plug-in may replace a filter. */
@@ -192,21 +194,39 @@ export class ClientReader implements ClientIdentity {
       const asked = { ...SUBSCRIPTION, topicFilter };
       const changed = connections.hooks.seesSubscribe ? await connections.hooks.subscribe(this, asked) : asked;
       const { request, answer } = await maySubscribe(connections, this, { asked, changed });
-      if (answer === 'undecided') return answer;
+      if (answer === 'undecided' || this.#closeIfProvisional(request.topicFilter)) return 'undecided';
       if (answer === 'allow') granted.push(request.topicFilter);
       else if (granted.length === 0) return 'deny';
     }
     return granted;
   }
 
-  #messageFilter({ topicFilters }: StreamInfo, granted: readonly string[]): MessageFilter {
+  #closeIfProvisional(filter: string): boolean {
+    const provisional = this.#deps.connections.permissions?.provisional;
+    const awaited = provisional?.ofSubscription(this, filter);
+    if (provisional && awaited && !this.hasEnded) this.#evict(provisional.report(this, awaited));
+    return awaited !== undefined;
+  }
+
+  /** @internal The filters that authorize() has granted. */
+  get topicFilters(): string[] {
+    return [...this.#grants.values()].flatMap(({ filters }) => (filters === 'deny' ? [] : filters));
+  }
+
+  #messageFilter({ topicFilters }: StreamInfo, granted: readonly string[], asOf: number | undefined): MessageFilter {
     const { permissions, hooks, extension } = this.#deps.connections;
-    const isWhole = topicFilters.every((one) => granted.includes(one) && permissions?.mayRead(this, one) !== 'deny');
+    const isWhole = topicFilters.every(
+      (one) => granted.includes(one) && permissions?.acl.mayRead(this, one) !== 'deny',
+    );
     const mayRead = (topicName: string): boolean =>
-      granted.some((filter) => topicMatches(filter, topicName)) && permissions?.mayRead(this, topicName) !== 'deny';
+      granted.some((filter) => topicMatches(filter, topicName)) && permissions?.acl.mayRead(this, topicName) !== 'deny';
     const plugins = extension.current?.seesDeliver ? extension.current : undefined;
     const filter = (message: DeliveredMessage): DeliveredMessage | undefined => {
-      if (!isWhole && !mayRead(message.topicName)) return undefined;
+      if (!isWhole && !mayRead(message.topicName)) {
+        if (permissions?.changes !== asOf && this.#closeIfProvisional(message.topicName))
+          throw refused('the access rules have changed during the read');
+        return undefined;
+      }
       const hooked = hooks.seesDeliver ? changedMessage(message, hooks.deliver(this, message)) : message;
       return hooked && plugins ? changedMessage(hooked, plugins.deliver(this, hooked)) : hooked;
     };

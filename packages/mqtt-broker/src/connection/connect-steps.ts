@@ -301,6 +301,10 @@ export class ConnectSteps {
     }
     const topic = quoted(will.topicName);
     const why = this.#deps.denialCause.takeExplanation(this.#owner, { action: 'publish', topic: will.topicName });
+    const provisional = this.#deps.permissions?.provisional;
+    const awaited = provisional?.ofPublish(this.#owner, will.topicName);
+    if (provisional && awaited)
+      throw notAuthorized(provisional.report(this.#owner, awaited), ReasonCode.serverUnavailable);
     if (decision === 'deny')
       throw new ConnectRefusal('will', `the client may not publish its will to ${topic}${why ? `: ${why}` : ''}`);
     throw notAuthorized(

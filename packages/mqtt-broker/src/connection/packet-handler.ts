@@ -12,6 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { DeniedRequest } from '../access/denial-cause.js';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { Uploader } from '../delivery/inbound-memory-budget.js';
 import { DISCARD_MS, type SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
@@ -682,7 +683,12 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     const request = { action: 'publish', topic: packet.topicName } as const;
     const reasonString = packet.qos === 0 ? undefined : this.#reasonStringOf(request);
     reportDenied(this.#deps, this.#owner, request);
-    link.onPublish(packet, { refusal: ReasonCode.notAuthorized, reasonString }); // keeps acknowledgements in order
+    const provisional = this.#deps.permissions?.provisional;
+    const awaited = provisional?.ofPublish(this.#owner, packet.topicName);
+    const why = awaited && provisional?.report(this.#owner, awaited);
+    // QoS 0 is never resent, so a disconnection helps only if it renews the login.
+    if (why && (packet.qos > 0 || awaited === 'login')) this.#owner.disconnect(ReasonCode.serverBusy, 'broker', why);
+    else link.onPublish(packet, { refusal: ReasonCode.notAuthorized, reasonString }); // keeps acknowledgements in order
   }
 
   #reasonStringOf(denied: DeniedRequest): string | undefined {
@@ -758,6 +764,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   #subscribe(link: LinkToSession, packet: SubscribePacket, judged: readonly AuthorizedRequest[]): void {
     assert(judged.length === packet.subscriptions.length, 'each filter must have a decision');
+    const provisional = this.#deps.permissions?.provisional;
+    for (const { request } of judged) {
+      const awaited = provisional?.ofSubscription(this.#owner, withoutPrefix(request.topicFilter), request);
+      if (awaited === undefined) continue;
+      this.hasUndecidedSubscribe = true;
+      this.#owner.disconnect(ReasonCode.serverBusy, 'broker', provisional?.report(this.#owner, awaited));
+      return;
+    }
     const refused = judged.filter(({ answer }) => answer !== 'allow');
     // A SUBACK has one Reason String, so only the first refusal needs a text.
     const [first] = refused;

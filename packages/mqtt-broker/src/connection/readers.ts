@@ -1,6 +1,6 @@
 // The broker's interface for a server that lets clients read streams over another protocol than MQTT.
 
-import { OFFLINE_CLIENT } from '../access/policy-permissions.js';
+import { OFFLINE_CLIENT } from '../access/authorizer.js';
 import { type ReadScope, readsAllOf } from '../access/read-scope.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { refusalLog } from '../limits/refused-connection-log.js';

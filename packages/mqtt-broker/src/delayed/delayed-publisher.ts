@@ -180,7 +180,8 @@ export class DelayedPublisher {
     const { packetId, qos } = packet;
     assert(qos === 0 || packetId > 0, 'an acknowledged packet must have an id');
     const { session } = link;
-    const loginPermissions = narrowLogin(link.port.loginPermissions, 'publish', [packet.topicName]);
+    const login = this.#deps.permissions.provisional?.loginToStore(link.port) ?? link.port.loginPermissions;
+    const loginPermissions = narrowLogin(login, 'publish', [packet.topicName]);
     const publisher = { publisherId: session.clientId, publisherName: link.port.username, loginPermissions };
     const message = this.#messageOf(packet, { delaySeconds, publisher });
     if (loginPermissions !== undefined && !this.#deps.cluster.allSupport('loginPermissions')) {

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { Acl } from '../access/acl.js';
 import { parseAclRule } from '../access/acl-rule.js';
-import { OFFLINE_CLIENT } from '../access/policy-permissions.js';
+import { OFFLINE_CLIENT } from '../access/authorizer.js';
 import { presenceTopic } from './presence-event.js';
 
 it.each(['hall/7', '+', '$a', 'x'.repeat(300)])('a placeholder grants only the entry of its own client (%#)', (id) => {

@@ -154,6 +154,12 @@ export class DeclaredQueues {
     if (unapplied !== undefined) logger.warn(unapplied);
   }
 
+  isEntryStored(group: string): boolean {
+    const entry = this.#deps.sharePolicies.configured.get(group);
+    const stored = this.get(group);
+    return stored ? differences(stored, withEntry(stored, entry)).length === 0 : entry?.filter === undefined;
+  }
+
   /** Explains why an entry's filter does not take effect, if that is so. */
   describeUnapplied({ group, filter }: QueueEntry): string | undefined {
     const stored = this.get(group)?.filter;

@@ -320,7 +320,7 @@ export class SessionLifecycle {
     session.epoch = Math.max(session.epoch + 1, session.born);
     session.holder ??= holderFor(this.#deps.cluster.epoch, session.epoch);
     assert(Number.isSafeInteger(session.epoch), 'the epoch must be a safe integer');
-    this.#wills.replace(session, will && { will, username, epoch: session.epoch });
+    this.#wills.replace(session, will && { will, username, epoch: session.epoch }, request.port);
     const keepsRecord = this.#offlineWrites.withdraw(session) && before !== undefined && isSufficient(before, session);
     const needsRecord = session.lifetime === 'durable' || will !== undefined || session.hasRecord;
     if (!needsRecord) return undefined;

@@ -12,7 +12,8 @@
 //     checked.
 //   - Only a denial removes a subscription. If the application's authorizer fails, the client is disconnected and keeps
 //     its queue. If the HTTP authorizer fails, its earlier verdict stands.
-//   - If another broker would keep what this one denies, the client is also disconnected and keeps its queue.
+//   - If another broker would keep what this one denies, or if the denial is provisional, the client is also
+//     disconnected and keeps its queue.
 //   - A worker that a queue's `consumers` no longer name is disconnected. It would otherwise wait for jobs forever.
 //   - A client's queued messages are checked once all its subscriptions have been checked.
 //   - A client that may read only part of a subscription is checked for each message while it is connected.
@@ -38,7 +39,7 @@ const WITHDRAWN = 'its subscription has ended because its permission was revoked
 const SUSPENDED = 'its subscription gets no messages while the access rules deny it';
 const UNDECIDED = 'the authorizer failed while it checked a subscription';
 const CONTESTED =
-  'this broker denies a subscription of the session, but another broker has other access settings: make them equal, or restart this one if a new login awaits that';
+  'this broker denies a subscription of the session, but another broker has other access settings: make them equal';
 /** A batch also ends by time, because one filter may visit thousands of rules. */
 const BATCH = { subscriptionsMax: 256, ms: 2 } as const;
 /** A session with at most this many subscriptions is checked without batches. */
@@ -78,8 +79,8 @@ interface CheckOutcome {
   /** The filters of the subscriptions that were removed. */
   readonly ended: string[];
   isUndecided: boolean;
-  /** Whether it is undecided because the brokers disagree. */
-  isContested?: boolean;
+  /** Set if it is undecided because a denial is not final. */
+  whyKept?: string | undefined;
   /** A queue that has excluded the client. */
   closedQueue?: string | undefined;
 }
@@ -251,10 +252,10 @@ export class SubscriptionRecheck {
       const client = { session, port, isCurrent: () => session.link?.port === port };
       if (this.#isAsync) this.#finish(session, port, await this.#checkInBatches(client, this.#askLocal, []));
       const ended: string[] = [];
-      const { isContested = false } = checks.http ? await this.#checkInBatches(client, this.#askHttp, ended) : {};
+      const { whyKept } = checks.http ? await this.#checkInBatches(client, this.#askHttp, ended) : {};
       if (subscriptions.suspendedOf(session)) await this.#resume(client, ended);
-      if (ended.length > 0 || isContested)
-        this.#finish(session, port, { ended, isUndecided: isContested, isContested });
+      if (ended.length > 0 || whyKept !== undefined)
+        this.#finish(session, port, { ended, isUndecided: whyKept !== undefined, whyKept });
     }
     this.#workers--;
     this.#resolveIfDone();
@@ -340,6 +341,7 @@ export class SubscriptionRecheck {
       yield;
     }
     this.#passed = asOf;
+    if (asOf === this.#changes) this.#deps.permissions.onRechecked?.();
     this.#resolveIfDone();
   }
 
@@ -372,11 +374,16 @@ export class SubscriptionRecheck {
     for (const topicFilter of topicFilters) {
       const held = session.subscriptions.get(topicFilter);
       if (held === undefined) continue;
+      const awaited = permissions.provisional?.ofSubscription(port, held.target.filter, held.record);
+      if (awaited !== undefined) {
+        Object.assign(outcome, { isUndecided: true, whyKept: permissions.provisional?.report(port, awaited) });
+        break;
+      }
       const ruling = decide(port, held);
       if (ruling === 'suspend' && subscriptions.suspendedOf(session)?.has(topicFilter)) continue;
       const isDenied = ruling === 'deny' || ruling === 'suspend';
       if (!isBridge(port.clientId) && permissions.peers?.contests(port, held.target.filter, held.record, isDenied))
-        Object.assign(outcome, { isUndecided: true, isContested: true });
+        Object.assign(outcome, { isUndecided: true, whyKept: CONTESTED });
       else if (ruling === 'undecided') outcome.isUndecided = true;
       else if (ruling === 'resume') subscriptions.endSuspension(session, topicFilter);
       else if (ruling === 'suspend') suspended.push(held);
@@ -403,9 +410,9 @@ export class SubscriptionRecheck {
     if (session.hasUnsaved) void session.writeChanges(logger, 'subscriptions');
   }
 
-  #finish(session: Session, port: SessionPort, { ended, isUndecided, isContested, closedQueue }: CheckOutcome): void {
+  #finish(session: Session, port: SessionPort, { ended, isUndecided, whyKept, closedQueue }: CheckOutcome): void {
     // The session keeps its queue, but nothing is delivered until the authorizer responds.
-    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'broker', isContested ? CONTESTED : UNDECIDED);
+    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'broker', whyKept ?? UNDECIDED);
     if (session.link?.port !== port) return;
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.

@@ -26,6 +26,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
+import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { narrowLogin } from '../access/login-permissions.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
@@ -174,10 +175,12 @@ export class WillPublisher {
   }
 
   /** Sets the will of a new connection. The previous will moves to `lateWills` if it is due but not appended yet. */
-  replace(session: Session, next: WillRecord | undefined): void {
+  replace(session: Session, next: WillRecord | undefined, client?: ClientIdentity): void {
     const last = session.will;
     assert(!last || !next || next.epoch > last.epoch, 'will epochs must increase');
-    const loginPermissions = next && narrowLogin(session.loginPermissions, 'publish', [next.will.topicName]);
+    const login =
+      next && client && (this.#deps.permissions.provisional?.loginToStore(client) ?? client.loginPermissions);
+    const loginPermissions = next && narrowLogin(login, 'publish', [next.will.topicName]);
     session.will = next && { ...next, will: ownWill(next.will), ...(loginPermissions && { loginPermissions }) };
     if (session.will !== undefined) this.#untried.add(session.will);
     if (last === undefined || this.#outcomes.get(last) !== 'waits') return;

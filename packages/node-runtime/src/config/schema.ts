@@ -339,13 +339,20 @@ export interface Config extends Settings {
   readonly journal: Settings['journal'] & { readonly replication_factor: number };
   /**
    * @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new rules wait for a restart
-   * or a confirmation (access/interim-rules.ts in mqtt-broker).
+   * or a confirmation.
    */
-  readonly interimRules?: (RuleList & { readonly bounds: readonly RuleList[] }) | undefined;
-  /**
-   * @internal The access rules from before the first login method was configured, while that method awaits a restart.
-   */
-  readonly rulesBeforeLogin?: RuleList | undefined;
+  readonly interimRules?: (RuleList & { readonly previous: PreviousRules }) | undefined;
+  /** @internal The claims that reloads have added to running logins. Earlier logins lack them. */
+  readonly addedClaims?: readonly string[] | undefined;
+}
+
+/** The broker's option of the same name. */
+interface PreviousRules extends RuleList {
+  readonly users: readonly string[] | 'all';
+  readonly unconfirmedDefault?: RuleList['default'] | undefined;
+  readonly sentNamesOn: readonly string[];
+  readonly pending: readonly ('names' | 'anonymous' | 'sentNames' | 'loginRules' | 'parts')[];
+  readonly granted: readonly (RuleList & { readonly except: readonly string[] })[];
 }
 
 interface RuleList {

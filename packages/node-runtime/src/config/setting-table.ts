@@ -59,8 +59,6 @@ export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
    * access rules grant nothing new until that change is in effect, because they may rely on it. Default: none.
    */
   readonly independent?: Condition;
-  /** The setting determines the username, or the rules of a login. */
-  readonly supplies?: 'username' | 'rules';
   /** For a queue option: the flag and value with which the command `queues add` resets it. */
   readonly resetFlag?: string;
   /** For a queue option: omitting it resets it, if `[queues.NAME]` has a filter. Otherwise, it keeps its value. */
@@ -94,6 +92,11 @@ const hadNoItems: Condition = ({ before }) => Array.isArray(before) && before.le
 const hasKeys = (jwt: ValueChange['tableBefore']): boolean => (jwt?.['jwks_url'] ?? jwt?.['key_file']) !== undefined;
 const verifiedTokensBefore: Condition = ({ tableBefore }) => hasKeys(tableBefore);
 const verifiesTokensAfter: Condition = ({ tableAfter }) => hasKeys(tableAfter);
+const isListed = (list: unknown, item: unknown): boolean => [list].flat().includes(item);
+const keepsKindsOfClaims: Condition = ({ before, after, tableBefore, tableAfter }) =>
+  [tableBefore?.['claims']]
+    .flat()
+    .every((name) => !isListed(tableAfter?.['claims'], name) || isListed(before, name) === isListed(after, name));
 const admitsSameClients: Condition = ({ path }) => /^(cert|key|advertise|max_connections)$/.test(path.at(-1) ?? '');
 const hadInboundRoutes: Condition = ({ tableBefore: bridge }) => [bridge?.['in'] ?? []].flat().length > 0;
 /** Unlike a queue, a share group loses its backlog with its last member. */
@@ -109,9 +112,10 @@ const PROTECTION: ChangeRules = { unprotects: omitted };
 const INDEPENDENT: ChangeRules = { independent: always };
 const TOKEN_CHECK: ChangeRules = { ...PROTECTION, independent: not(either(verifiedTokensBefore, verifiesTokensAfter)) };
 /** A client that returns under another name ends its former session. */
-const USERNAME: ChangeRules = { ...PROTECTION, deletes: always, supplies: 'username' };
+const USERNAME: ChangeRules = { ...PROTECTION, deletes: always };
 const AUTHORIZER: ChangeRules = { ...PROTECTION, deletes: isSet };
-const CLAIMS: ChangeRules = { harmless: appended, independent: appended };
+/** A reload adds claims to a running login, and valid rules use none that is removed. */
+const CLAIMS: ChangeRules = { ...INDEPENDENT, harmless: appended };
 const IN_NEW_TABLE: ChangeRules = { harmless: tableAdded };
 const QUOTA: ChangeRules = { ...OPTIONAL_LIMIT, harmless: either(tableAdded, loosened) };
 const STREAM_RETENTION: ChangeRules = { ...RETENTION, harmless: either(tableAdded, loosened) };
@@ -168,14 +172,14 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'mqtt.auth.jwt.audience': onRestart(TOKEN_CHECK),
   'mqtt.auth.jwt.audience_claim': onRestart(TOKEN_CHECK),
   'mqtt.auth.jwt.username_claim': onRestart({ ...USERNAME, ...TOKEN_CHECK, deletes: verifiedTokensBefore }),
-  'mqtt.auth.jwt.acl_claim': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
+  'mqtt.auth.jwt.acl_claim': onRestart(AUTHORIZER),
   'mqtt.auth.jwt.claims': onRestart(CLAIMS),
-  'mqtt.auth.jwt.list_claims': onRestart(),
+  'mqtt.auth.jwt.list_claims': onRestart({ independent: keepsKindsOfClaims }),
   'mqtt.auth.http.url': onRestart({ ...PROTECTION, movesSecret: all(wasSet, gainsHost) }),
   'mqtt.auth.http.timeout_ms': onRestart({ ...INDEPENDENT, harmless: raised }),
   'mqtt.auth.http.cache_ms': onRestart({ ...INDEPENDENT, harmless: lowered }),
   'mqtt.auth.http.deny_statuses': onRestart(INDEPENDENT),
-  'mqtt.auth.http.acl_field': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
+  'mqtt.auth.http.acl_field': onRestart(AUTHORIZER),
   'mqtt.auth.http.claims': onRestart(CLAIMS),
 
   'mqtt.acl.rules': onReload({

@@ -30,6 +30,8 @@ export const SettingsRecord = z.object({
    * The bridges and queues for which the broker leaves the values of other brokers in place (contested-settings.ts).
    */
   deferred: z.array(z.string()).optional(),
+  /** The digests of the bridges and queues as the broker last wrote them. Absent if they are those in `digests`. */
+  written: z.record(z.string(), z.string()).optional(),
   /** Set once the node has run without the broker role (former-brokers.ts). */
   isFormer: z.boolean().optional(),
 });

@@ -1,6 +1,7 @@
 // Compares the shared settings of brokers. While they differ, a broker must not delete messages or subscriptions that
 // another broker's retention or access rules would keep. This file derives what that means. Pure.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { AccessDifferences, Retention } from '@robustmq/mqtt-broker/internal';
 import { type Config, isAmong, recordedSettings } from '@robustmq/node-runtime';
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -36,7 +37,9 @@ export function describeSettings(config: Config): Description {
 function describe(config: Config): Description {
   const { rules, default: byDefault } = enforcedRules(config);
   const digests = Array.from(recordedSettings(config), ([key, value]) => [key, digestOf(value)]);
-  if (config.interimRules) digests.push(['mqtt.acl.rules', digestOf(config.interimRules)]);
+  const { acl } = config.mqtt;
+  const isHeldBack = !isDeepStrictEqual([rules, byDefault], [acl.rules, acl.default]);
+  if (isHeldBack) digests.push(['mqtt.acl.rules', digestOf([rules, byDefault, config.interimRules?.previous.rules])]);
   return {
     digests: Object.fromEntries(digests),
     acl: rules.join().length > RULES_BYTES_MAX ? undefined : { rules: [...rules], default: byDefault },
@@ -76,11 +79,15 @@ export function accessDifferences(config: Config, differences: readonly Differen
     /^(mqtt\.(acl\.|auth\.|plugins$)|queues\..*\.consumers$)/.test(key) && !RULE_KEYS.includes(key);
   const hasUnknownRules = ruleDifferences.some(({ broker }) => !broker.acl);
   const otherKeys = differences.flatMap(({ keys }) => keys.filter(isOtherAccessSetting));
+  const inputs = new Set(otherKeys.flatMap(ruleInputOf));
+  const { jwt, http } = config.mqtt.auth;
+  // Elsewhere, a user may have a login with rules or claims.
+  if (inputs.has('logins') && (jwt.acl_claim ?? http.acl_field ?? http.claims[0]) !== undefined)
+    inputs.add('loginRules');
   return {
     rules: [...lists.values()],
     hasOthers: hasUnknownRules || otherKeys.length > 0,
-    ruleInputs: hasUnknownRules ? ['unknown'] : [...new Set(otherKeys.flatMap(ruleInputOf))],
-    pendingLogin: config.rulesBeforeLogin && { before: config.rulesBeforeLogin, after: enforcedRules(config) },
+    ruleInputs: hasUnknownRules ? ['unknown'] : [...inputs],
   };
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { contestedTables, deferredAfterReload, deferredAtStart } from './contested-settings.js';
+import { contestedKeys, deferredAfterReload, deferredAtStart, tableOf } from './contested-settings.js';
 
 const BOTH = ['bridges.erp', 'queues.mail'];
 const file = (value: string) => ({
@@ -13,12 +13,12 @@ it.each([
   ['the same file', record(file('a')), [], []],
   ['other values', record(file('b')), BOTH, BOTH],
   ['another inbound route', record({ ...file('a'), 'bridges.erp.in': 'b' }), ['bridges.erp'], ['bridges.erp']],
-  ['another URL', record({ ...file('a'), 'bridges.erp.url': 'b' }), [], []],
+  ['another URL', record({ ...file('a'), 'bridges.erp.url': 'b' }), ['bridges.erp'], []],
   ['neither table', record({}), [], ['queues.mail']],
   ['a broker that defers', record(file('b'), BOTH), [], []],
   ['a stored revision', { ...record(file('b')), source: 'stored' }, [], []],
 ])('beside %s', (_, other, contested, deferred) => {
-  expect(contestedTables(file('a'), [other])).toEqual(contested);
+  expect(contestedKeys(file('a'), [other]).map(tableOf)).toEqual(contested);
   expect(deferredAtStart(file('a'), [other], 'joining')).toEqual(deferred);
 });
 

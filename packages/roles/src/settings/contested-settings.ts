@@ -1,7 +1,7 @@
-// The routes of a bridge and the consumers of a queue are stored once for the cluster, but the brokers' files may give
-// them different values. Such a table is "contested". Normally the broker that starts or reloads last writes its
-// values. But a broker that joins with different values "defers" to the running ones: it writes nothing for that table
-// until the files agree, the others have left, or an operator edits the table in its file. Pure.
+// The routes of a bridge and the options of a queue are stored once for the cluster, but the brokers' files may give
+// them different values. Such a setting is "contested". A reload writes its values, but a start only those that were
+// edited since the broker last wrote them. A broker that joins with other routes or consumers also "defers" to the
+// running ones, until the files agree, the others have left, or an operator edits the table in its file. Pure.
 //
 // A table is named `bridges.NAME` or `queues.NAME`.
 
@@ -25,33 +25,50 @@ const tablesOf = (keys: readonly string[]): string[] => [
 
 const differingTables = (one: Digests, other: Digests): string[] => tablesOf(differingKeys(one, other));
 
-/** Returns this broker's tables in which another broker differs. A table in which that broker defers is ignored. */
-function tablesDifferingFrom(
-  own: Digests,
-  others: readonly OtherRecord[],
-  { countsOmitted }: { readonly countsOmitted: boolean },
-): string[] {
-  const ofOwn = tablesOf(Object.keys(own));
+export const tableOf = (key: string): string => key.slice(0, key.lastIndexOf('.'));
+
+export const ofBridgesAndQueues = (digests: Digests): Digests =>
+  Object.fromEntries(Object.entries(digests).filter(([key]) => /^(bridges|queues)\./.test(key)));
+
+/** Returns the settings of this broker's bridges and queues for which another broker may have written other values. */
+export function contestedKeys(own: Digests, others: readonly OtherRecord[]): string[] {
+  const tablesIn = (digests: Digests) => new Set(Object.keys(ofBridgesAndQueues(digests)).map(tableOf));
+  const ofOwn = tablesIn(own);
+  const keys = others.flatMap(({ source, digests, deferred = [] }) => {
+    const differing = source === 'own' ? differingKeys(own, digests).filter((key) => ofOwn.has(tableOf(key))) : [];
+    const ofOther = tablesIn(differing.length > 0 ? digests : {});
+    // A file that names no consumers leaves them in place.
+    const writes = (key: string) => (key.endsWith('.consumers') ? key in digests : ofOther.has(tableOf(key)));
+    return differing.filter((key) => writes(key) && !deferred.includes(tableOf(key)));
+  });
+  return [...new Set(keys)];
+}
+
+/**
+ * Returns the tables in which this broker would have to defer. A queue also counts if another file names no consumers
+ * for it. A table in which the other broker defers is ignored.
+ */
+export function deferrableTables(own: Digests, others: readonly OtherRecord[]): string[] {
   const tables = others.flatMap(({ source, digests, deferred = [] }) => {
     const ofOther = tablesOf(Object.keys(digests));
-    const counts = (table: string) => ofOther.includes(table) || (countsOmitted && table.startsWith('queues.'));
+    const counts = (table: string) => ofOther.includes(table) || table.startsWith('queues.');
     return source === 'own'
       ? differingTables(own, digests).filter((one) => counts(one) && !deferred.includes(one))
       : [];
   });
-  return ofOwn.filter((table) => tables.includes(table));
+  return tablesOf(Object.keys(own)).filter((table) => tables.includes(table));
 }
 
-/** Returns the tables for which another broker may have written other values. */
-export const contestedTables = (own: Digests, others: readonly OtherRecord[]): string[] =>
-  tablesDifferingFrom(own, others, { countsOmitted: false });
-
 /**
- * Returns the tables in which this broker would have to defer. A queue also counts if another file names no consumers
- * for it.
+ * Returns the settings that a start leaves as they are stored: those in which another file differs, unless they were
+ * edited since this broker has `written` them. A file that omits one may have had another value before.
  */
-export const deferrableTables = (own: Digests, others: readonly OtherRecord[]): string[] =>
-  tablesDifferingFrom(own, others, { countsOmitted: true });
+export function keptAtStart(own: Digests, others: readonly OtherRecord[], written: Digests): string[] {
+  const differing = others.flatMap(({ source, digests }) =>
+    source === 'own' ? differingKeys(ofBridgesAndQueues(own), ofBridgesAndQueues(digests)) : [],
+  );
+  return [...new Set(differing)].filter((key) => own[key] === written[key]);
+}
 
 /**
  * Returns the tables in which a starting broker defers. `previous` is the record of its last run, or `'joining'` if the

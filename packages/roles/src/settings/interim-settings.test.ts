@@ -8,5 +8,5 @@ const settings = (key: string, topic: string) =>
 
 it('withholds new grants from a user whose new password awaits a restart', () => {
   const { config } = interimSettings(settings('a2V5', 'a'), { loaded: settings('bmV3', '#'), keys: RULE_KEYS });
-  expect(config.interimRules?.bounds).toMatchObject([{ rules: ['allow all a'] }, { except: ['ann'] }]);
+  expect(config.interimRules?.previous).toMatchObject({ rules: ['allow all a'], users: ['ann'] });
 });

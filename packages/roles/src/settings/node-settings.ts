@@ -50,12 +50,25 @@ export interface ReloadPlan {
 
 export const RULE_KEYS: readonly string[] = ['mqtt.acl.rules', 'mqtt.acl.default'];
 
+export const CLAIM_KEYS: readonly string[] = [
+  'mqtt.auth.jwt.claims',
+  'mqtt.auth.jwt.list_claims',
+  'mqtt.auth.http.claims',
+  'addedClaims',
+];
+
+interface EnforcedRules extends Pick<NonNullable<Config['interimRules']>, 'rules' | 'default'> {
+  readonly previous: NonNullable<Config['interimRules']>['previous'] | undefined;
+}
+
 /**
  * The configured rules that the broker evaluates. While some new access settings await a restart or a confirmation,
  * these are the interim rules (interim-settings.ts).
  */
-export const enforcedRules = ({ interimRules, mqtt: { acl } }: Config): NonNullable<Config['interimRules']> =>
-  interimRules ?? { rules: acl.rules, default: acl.default, bounds: [] };
+export function enforcedRules({ interimRules, mqtt: { acl } }: Config): EnforcedRules {
+  const { rules, default: byDefault } = interimRules ?? acl;
+  return { rules, default: byDefault, previous: interimRules?.previous };
+}
 
 export const OVERRIDE_ADVICE =
   'To use such a value, add it to the file from `config export`, and run `config apply FILE`';

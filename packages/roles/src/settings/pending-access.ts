@@ -1,11 +1,10 @@
 // Says how the access settings that await a restart may change what clients can do. Pure.
 
-import type { PendingAccess } from '@robustmq/mqtt-broker/internal';
+import type { LoginClaims, PendingInput, PreviousRules } from '@robustmq/mqtt-broker/internal';
 import { type Config, enabledListeners, isAmong } from '@robustmq/node-runtime';
 import { ACCESS_SETTINGS, type ClassifiedChange, classifyChanges } from '@robustmq/node-runtime/internal';
 
 type Logins = Config['mqtt']['auth'];
-type Identified = NonNullable<PendingAccess['identified']>;
 
 const keyOf = ({ path }: ClassifiedChange): string => path.join('.');
 
@@ -21,27 +20,24 @@ export function dependentChanges(before: Config, after: Config): ClassifiedChang
   );
 }
 
-export function pendingAccess(before: Config, after: Config): PendingAccess {
-  const changes = dependentChanges(before, after);
-  const old = claimsOf(before.mqtt.auth);
-  const next = claimsOf(after.mqtt.auth);
-  const identified = identifiedClients(changes.map(keyOf), before, after);
-  return {
-    claims: (['jwt', 'lists', 'http'] as const).flatMap((from) => next[from].filter((one) => !old[from].includes(one))),
-    hasUsernames: changes.some(({ row }) => row.supplies === 'username'),
-    hasLoginRules: changes.some(
-      ({ row, after: source }) =>
-        row.supplies === 'rules' && (source !== undefined || after.mqtt.acl.rules.length === 0),
-    ),
-    restricted: restrictedUsers(changes.map(keyOf), before, after),
-    grantsParts: before.mqtt.acl.subscriptions === 'whole' && after.mqtt.acl.subscriptions === 'part',
-    ...(identified.clients.length > 0 && { identified }),
-  };
+/** Returns undefined if nothing waits on which the rules may rely. */
+export function pendingAccess(
+  before: Config,
+  after: Config,
+): Pick<PreviousRules, 'users' | 'sentNamesOn' | 'pending'> | undefined {
+  const keys = dependentChanges(before, after).map(keyOf);
+  if (keys.length === 0) return undefined;
+  const listeners = firstPasswordLogins(before, after);
+  const sentNamesOn = [...new Set(listeners.flatMap(({ name, isFirst }) => (isFirst ? name : [])))];
+  const inputs = keys.flatMap((key) => inputsOf(key, before, after));
+  // The running broker cannot tell listeners without `auth` settings apart, and only some of them get passwords.
+  if (listeners.some(({ name, isFirst }) => !isFirst && sentNamesOn.includes(name))) inputs.push('anonymous');
+  return { users: restrictedUsers(keys, before, after), sentNamesOn, pending: [...new Set(inputs)] };
 }
 
-const checksTokens = ({ jwt }: Logins): boolean => (jwt.jwks_url ?? jwt.key_file) !== undefined;
+export const checksTokens = ({ jwt }: Logins): boolean => (jwt.jwks_url ?? jwt.key_file) !== undefined;
 
-export const claimsOf = (logins: Logins) => ({
+export const claimsOf = (logins: Logins): LoginClaims => ({
   jwt: checksTokens(logins) ? logins.jwt.claims : [],
   lists: logins.jwt.list_claims,
   http: logins.http.url === undefined ? [] : logins.http.claims,
@@ -62,7 +58,7 @@ const PER_USER_SETTINGS = ['mqtt.auth.anonymous', 'mqtt.auth.users', 'mqtt.auth.
  * Returns the users whose clients are admitted now, but may be refused after the restart. The empty name stands for
  * anonymous clients.
  */
-function restrictedUsers(keys: readonly string[], before: Config, after: Config): PendingAccess['restricted'] {
+function restrictedUsers(keys: readonly string[], before: Config, after: Config): PreviousRules['users'] {
   if (!keys.every((key) => PER_USER_SETTINGS.includes(key))) return 'all';
   const old = before.mqtt.auth;
   const next = after.mqtt.auth;
@@ -79,27 +75,53 @@ function restrictedUsers(keys: readonly string[], before: Config, after: Config)
   ];
 }
 
-/** The settings that can change which login method decides about a client. */
-const LOGIN_SETTINGS = /^mqtt\.(auth\.(?!anonymous|client_ids)|listeners\.[^.]+\.auth\.(?!anonymous)|plugins$)/;
-/** The settings that can change whether a client is identified by a certificate or a pre-shared key. */
-const CERTIFICATE_SETTINGS = /\.(certificate_username|psk_username|order|client_certificate|ca|psk_file|proxy_\w+)$/;
+/** Says for each open listener whether it checks no user name now, and checks passwords after the restart. */
+function firstPasswordLogins(before: Config, after: Config): { readonly name: string; readonly isFirst: boolean }[] {
+  const methodsOf = ({ mqtt: { auth, listeners } }: Config, name: string): string[] => {
+    const own = enabledListeners(listeners).find((one) => one.name === name)?.auth;
+    const password = (own?.password_file ?? auth.password_file ?? Object.keys(auth.users)[0]) !== undefined;
+    const checksNames = { password, jwt: checksTokens(auth), http: auth.http.url !== undefined, certificate: false };
+    return (own?.order ?? auth.order).filter((method) => checksNames[method]);
+  };
+  return enabledListeners(before.mqtt.listeners).map(({ name, auth }) => ({
+    name: Object.values(auth).some((value) => value !== undefined) ? name : '',
+    isFirst: methodsOf(before, name).length === 0 && methodsOf(after, name).includes('password'),
+  }));
+}
 
-/** Returns the anonymous clients that may get a name at the restart. */
-function identifiedClients(keys: readonly string[], before: Config, after: Config): Identified {
-  const { auth, listeners, plugins } = after.mqtt;
-  const changes = (pattern: RegExp): boolean => keys.some((key) => pattern.test(key));
-  const namesByCertificate = [auth, ...enabledListeners(listeners).map((listener) => listener.auth)].some(
+const policiesOf = ({ mqtt }: Config) => [mqtt.auth, ...enabledListeners(mqtt.listeners).map(({ auth }) => auth)];
+
+const namesByCertificate = (config: Config): boolean =>
+  policiesOf(config).some(
     ({ certificate_username: field = 'none', psk_username: identity = 'none' }) =>
       field !== 'none' || identity !== 'none',
   );
-  const clients: Identified['clients'][number][] = [];
-  if (changes(LOGIN_SETTINGS)) {
-    if (ignoresNames(before)) clients.push('named');
-    if (ignoresNames(before) || changes(/\.(jwks_url|key_file|order)$/)) clients.push('unnamed');
-    if (plugins.length > 0) clients.push('withCredentials');
+
+/** A login service or a plug-in may know a client by any name, whatever it has sent. */
+const asksOthers = ({ mqtt }: Config): boolean => mqtt.auth.http.url !== undefined || mqtt.plugins.length > 0;
+
+/** Whether a client that one login method has named may be named by another one. */
+const hasRivalLogins = (config: Config): boolean =>
+  asksOthers(config) ||
+  (namesByCertificate(config) && policiesOf(config).some(({ order = [] }) => order.indexOf('certificate') > 0));
+
+/** Returns how a setting may lift a denial. A mistake here grants nothing: it disconnects a client, or fails to. */
+function inputsOf(key: string, before: Config, after: Config): PendingInput[] {
+  const inEither = (holds: (config: Config) => boolean): boolean => holds(before) || holds(after);
+  if (key === 'mqtt.acl.subscriptions') return after.mqtt.acl.subscriptions === 'part' ? ['parts'] : [];
+  if (/\.(protocol|client_certificate|ca|psk_file|proxy_\w+|trusted_proxies)$/.test(key)) {
+    if (!inEither(namesByCertificate) && !inEither(asksOthers)) return [];
+    return [key.endsWith('.ca') ? 'anonymous' : 'names'];
   }
-  // A login service can also identify a client by its id or its address.
-  const asksService = auth.http.url !== undefined && changes(/\.(auth\.http\.url|order)$/);
-  if (asksService || (namesByCertificate && changes(CERTIFICATE_SETTINGS))) clients.push('all');
-  return { clients, getRules: (auth.jwt.acl_claim ?? auth.http.acl_field) !== undefined };
+  if (!/\.auth\.(?!anonymous|client_ids)|^mqtt\.plugins$/.test(key)) return [];
+  if (/\.acl_(claim|field)$/.test(key)) return ['loginRules'];
+  if (inEither(hasRivalLogins)) return ['names'];
+  if (/\.(users|password_file)$/.test(key)) {
+    // Without its last password, a user is admitted as an anonymous client.
+    const losesPasswords = firstPasswordLogins(after, before).some(({ isFirst }) => isFirst);
+    return losesPasswords ? ['names'] : ignoresNames(before) ? ['sentNames'] : [];
+  }
+  if (!key.startsWith('mqtt.auth.jwt.')) return ['names'];
+  const renames = !checksTokens(after.mqtt.auth) || /\.(username_claim|list_claims)$/.test(key);
+  return [checksTokens(before.mqtt.auth) && renames ? 'names' : 'anonymous'];
 }

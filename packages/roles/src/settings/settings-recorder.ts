@@ -30,6 +30,9 @@ interface RecordedState {
   readonly own: LoadedConfig;
   readonly restartRequired: readonly string[];
   readonly deferred: readonly string[];
+  readonly written?: SettingsRecord['written'];
+  /** Whether the inheritable settings of another broker stay in place. */
+  readonly keepsInheritable?: boolean;
 }
 
 interface SettingsRecorderDeps {
@@ -74,7 +77,7 @@ export class SettingsRecorder {
 
   async #write(): Promise<void> {
     const { meta, table, clock, storesData, state } = this.#deps;
-    const { settings, own, restartRequired, deferred } = state();
+    const { settings, own, restartRequired, deferred, written, keepsInheritable } = state();
     const { node_id: nodeId } = own.config;
     if (this.#inheritable?.own !== own) {
       const supplies = suppliedBy([...recordedSettings(own.config).keys()]);
@@ -94,12 +97,13 @@ export class SettingsRecorder {
       ...describeSettings(settings.config),
       restartRequired: [...restartRequired],
       deferred: deferred.length > 0 ? [...deferred] : undefined,
+      written,
     };
     const row = table.get(nodeId);
     const isRecorded = table.isLoaded && JSON.stringify(record) === row?.entries.settings?.value.toString();
     // A broker that cannot start must not overwrite the inheritable settings, which record the plug-ins that it lacks.
     // Nor must one that defers to the others, because a broker that inherits its `consumers` would apply them.
-    const isSupplier = hasFile && settings !== undefined && deferred.length === 0;
+    const isSupplier = hasFile && settings !== undefined && deferred.length === 0 && !keepsInheritable;
     const then = [
       ...(isRecorded ? [] : [changeOf(keyOf('settings', nodeId), record)]),
       ...(isSupplier && !supplied.isWritten ? [changeOf(SUPPLIED_KEY, supplied.value)] : []),

@@ -17,6 +17,8 @@ export interface BridgeQueueDeps {
   readonly prng: Prng;
   /** Whether other nodes may run a broker, now or as a standby. */
   readonly hasPeers: boolean;
+  /** The settings whose stored values the start leaves in place (contested-settings.ts). Default: none. */
+  readonly keptAtStart?: readonly string[];
 }
 
 /**

@@ -1,0 +1,164 @@
+// Decides whether a denial by the access rules is provisional, because a restart or the client's next login may lift it.
+// Nothing may then be acknowledged, skipped or deleted: the client is disconnected, and keeps its session. A will or a
+// delayed message has no client that could try again, so it is published.
+
+import { quoted } from '../protocol/quote-client-text.js';
+import { covers } from '../protocol/topic-filter.js';
+import { type Acl, plainNamesOf } from './acl.js';
+import { type AclRule, claimsIn } from './acl-rule.js';
+import type { PendingInput } from './auth-options.js';
+import { type ClientIdentity, OFFLINE_CLIENT } from './authorizer.js';
+import { isBridge } from './bridge-client-id.js';
+import { withEmptyClaims } from './login-permissions.js';
+import { losesTopic } from './read-scope.js';
+import { isRefusedMessage } from './reserved-topics.js';
+
+/** What may lift a denial. */
+export type Awaited = 'restart' | 'login';
+
+const REMEDY = 'restart this broker, or restore the previous rules';
+const REASONS: Readonly<Record<Awaited, string>> = {
+  restart: `the access rules deny a request that they may allow after the pending restart: ${REMEDY}`,
+  login: 'the access rules use a claim that was added after this login: the client must connect again',
+};
+
+export class ProvisionalDenials {
+  readonly #acl: Acl;
+  /** The new rules alone. Undefined while no setting waits. */
+  #next: Acl | undefined;
+  /** The rules under which clients may have begun what is now denied. */
+  #earlier: readonly { readonly acl: Acl; readonly except: readonly string[] }[] = [];
+  /** The claims that reloads have added, and the connections that are older than one of them. */
+  #addedClaims: readonly string[] = [];
+  #earlierLogins = new WeakSet<ClientIdentity>();
+  /** The claims that a previewed change adds. Every login is older. */
+  #previewedClaims: readonly string[] = [];
+  /** The last client that the present settings have kept out. */
+  #keptOut: { readonly settings: string | undefined; clientId?: string } = { settings: undefined };
+
+  constructor(acl: Acl) {
+    this.#acl = acl;
+    this.update();
+  }
+
+  /** Must be called after each change of the rules. */
+  update(): void {
+    const acl = this.#acl;
+    const { previous } = acl;
+    const rules = acl.rules.rulesOf(undefined);
+    const earlier = previous ? [{ ...previous, except: [] }, ...previous.granted] : [];
+    this.#earlier = earlier.map((one) => ({ acl: acl.withConfigured(one), except: one.except }));
+    this.#next = previous && acl.with(new Map([[undefined, rules]]));
+    const settings = previous && JSON.stringify([previous, rules.map(({ line }) => line), [...acl.consumers]]);
+    if (settings !== this.#keptOut.settings) this.#keptOut = { settings };
+  }
+
+  onClaimsAdded(claims: readonly string[], connected: Iterable<ClientIdentity>): void {
+    this.#addedClaims = [...new Set([...this.#addedClaims, ...claims])];
+    for (const client of connected) this.#earlierLogins.add(client);
+  }
+
+  /** Only the claims of the `changed` rules count, or a preview would hide every later revocation of an earlier login. */
+  previewAfter(current: ProvisionalDenials, changed: readonly AclRule[], addedClaims: readonly string[]): void {
+    const used = changed.flatMap(claimsIn);
+    this.#addedClaims = current.#addedClaims.filter((name) => used.includes(name));
+    this.#earlierLogins = current.#earlierLogins;
+    this.#previewedClaims = addedClaims;
+  }
+
+  /** Returns the login to store with a will or a delayed message. It lacks an added claim only if it is older. */
+  loginToStore(client: ClientIdentity): string | undefined {
+    const isUnchanged = this.#addedClaims.length === 0 || this.#earlierLogins.has(client);
+    return isUnchanged ? client.loginPermissions : withEmptyClaims(client.loginPermissions, this.#addedClaims);
+  }
+
+  /** Records that a client is turned away, and returns the reason. */
+  report({ clientId }: ClientIdentity, awaited: Awaited): string {
+    if (awaited === 'restart') this.#keptOut.clientId = clientId;
+    return REASONS[awaited];
+  }
+
+  get problem(): string | undefined {
+    const { clientId } = this.#keptOut;
+    if (clientId === undefined) return undefined;
+    return `clients such as ${quoted(clientId)} are kept out, because the access rules deny what they may allow after the pending restart: ${REMEDY}`;
+  }
+
+  /** Returns undefined if the rules allow the message, or if their denial is final. */
+  ofPublish(client: ClientIdentity, topic: string): Awaited | undefined {
+    if (!this.#concerns(client) || this.#acl.mayPublish(client, topic) === 'allow') return undefined;
+    if (this.#lacksClaim(client, 'publish', topic)) return 'login';
+    const allows = (acl: Acl, who = client): boolean => acl.mayPublish(who, topic) === 'allow';
+    const mayBeLifted =
+      this.#mayGetOtherLogin(client) || this.#isPending('loginRules') || this.#willAllow(client, allows);
+    return mayBeLifted && this.#earlierRulesOf(client).some((acl) => allows(acl)) ? 'restart' : undefined;
+  }
+
+  /** Like ofPublish(), for a subscription or any of its topics. `filter` has no prefix. */
+  ofSubscription(client: ClientIdentity, filter: string, request = { topicFilter: filter }): Awaited | undefined {
+    if (!this.#concerns(client)) return undefined;
+    const after = this.#acl;
+    if (!after.mayShare(client, request.topicFilter)) return undefined;
+    if (after.closedQueueOf(client, request.topicFilter) !== undefined) {
+      const isNamed = after.closedQueueOf({ username: client.claimedName }, request.topicFilter) === undefined;
+      return this.#mayGetOtherLogin(client) || (isNamed && this.#isPending('sentNames')) ? 'restart' : undefined;
+    }
+    if (after.mayRead(client, filter) === 'allow') return undefined;
+    if (this.#lacksClaim(client, 'subscribe', filter)) return 'login';
+    const earlier = this.#earlierRulesOf(client);
+    const allows = (acl: Acl, who = client): boolean => acl.maySubscribe(who, filter, request) === 'allow';
+    if (!allows(after)) {
+      const mayBePart = this.#isPending('parts') && /[+#]/.test(filter) && !this.#isDeniedByRule(client, filter);
+      const mayBeLifted = mayBePart || this.#mayLiftReading(client, filter) || this.#willAllow(client, allows);
+      return mayBeLifted && earlier.some((acl) => allows(acl)) ? 'restart' : undefined;
+    }
+    const mayBeLifted = (topic: string): boolean =>
+      this.#mayLiftReading(client, topic) || this.#willAllow(client, (acl, who) => acl.mayRead(who, topic) === 'allow');
+    // Without another login, only a grant that waits again can return, and the previous rules have none of those.
+    const lists = this.#mayLiftReading(client, filter) ? earlier : earlier.slice(1);
+    return lists.some((before) => losesTopic(client, filter, { before, after }, mayBeLifted)) ? 'restart' : undefined;
+  }
+
+  #concerns({ clientId }: ClientIdentity): boolean {
+    return this.#earlier.length + this.#addedClaims.length + this.#previewedClaims.length > 0 && !isBridge(clientId);
+  }
+
+  #earlierRulesOf({ username = '' }: ClientIdentity): Acl[] {
+    return this.#earlier.flatMap(({ acl, except }) => (except.includes(username) ? [] : acl));
+  }
+
+  #isPending(input: PendingInput): boolean {
+    return this.#acl.previous?.pending.includes(input) === true;
+  }
+
+  #willAllow(client: ClientIdentity, allows: (acl: Acl, who: ClientIdentity) => boolean): boolean {
+    return this.#next !== undefined && allows(this.#next, this.#acl.judgedAs(client));
+  }
+
+  /** Whether the restart may give the client another identity than the one by which the new rules judge it. */
+  #mayGetOtherLogin(client: ClientIdentity): boolean {
+    if (client.username !== undefined || this.#isPending('names')) return this.#isPending('names');
+    // A session does not store the name that its client has sent.
+    const mayHaveName =
+      client.peer === OFFLINE_CLIENT.peer || (!!client.claimedName && this.#acl.judgedAs(client) === client);
+    return this.#isPending('anonymous') || (this.#isPending('sentNames') && mayHaveName);
+  }
+
+  #mayLiftReading(client: ClientIdentity, filter: string): boolean {
+    return this.#mayGetOtherLogin(client) || (this.#isPending('loginRules') && !this.#isDeniedByRule(client, filter));
+  }
+
+  #isDeniedByRule(client: ClientIdentity, filter: string): boolean {
+    const [verdict, denied = ''] = this.#acl.readRules(client, filter).server[0] ?? [];
+    return verdict === 'deny' && covers(denied, filter);
+  }
+
+  #lacksClaim(client: ClientIdentity, action: 'publish' | 'subscribe', topic: string): boolean {
+    const added = client.peer === OFFLINE_CLIENT.peer || this.#earlierLogins.has(client) ? this.#addedClaims : [];
+    const lacked = [...added, ...this.#previewedClaims].filter(
+      (name) => plainNamesOf(client).claims?.[name] === undefined,
+    );
+    // A dead letter also depends on the rules for its original topic.
+    return lacked.length > 0 && (isRefusedMessage(topic) || this.#acl.dependsOn(lacked, { client, action, topic }));
+  }
+}
