@@ -257,7 +257,7 @@ export const STAGES = {
         'test/operation-table',
         'test/settings-changes',
       ],
-      'packages/bridges': ['test/kafka-faults', 'test/rejection-hold', 'test/server-name'],
+      'packages/bridges': ['test/kafka-faults', 'test/rejection-hold', 'test/sink-overload', 'test/server-name'],
       'packages/journal-engine': [
         'src/journal-shard-storage',
         'src/repair/repair-disk',

@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { runBacklogHistory } from './backlog-history.js';
 import { runChangeHistory } from './change-history.js';
 import { runHistory } from './history.js';
 
@@ -14,6 +15,14 @@ it.each(Array.from({ length: 16 }, (_, n) => n + 1))(
   'history %i of changed filters, streams and names loses nothing',
   async (seed) => {
     expect(await runChangeHistory(seed)).toBe(undefined);
+  },
+  60_000,
+);
+
+it.each(Array.from({ length: 14 }, (_, n) => n + 1))(
+  'backlog %i drains at the speed of its target',
+  async (seed) => {
+    expect(await runBacklogHistory(seed)).toBe(undefined);
   },
   60_000,
 );

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { covers } from '@robustmq/mqtt-broker/client';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -64,6 +64,19 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
         bytes: '{"room": {"celsius": 12.5}, "id": 12345678901234567890}',
       },
     ]);
+  });
+
+  it('extends the timeout for a large row, but not for many small ones', async () => {
+    const sink = sinkTo({ columns: { ...columns, note: `\${payload}` } });
+    using timers = jest.spyOn(globalThis, 'setTimeout');
+    const longestMs = () => Math.max(...timers.mock.calls.map(([, ms = 0]) => ms));
+    await write(sink, numbered(0, 1000));
+    expect(longestMs()).toBe(60_000);
+    await write(sink, [sinkMessage(JSON.stringify({ log: 'x'.repeat(115 * 1024) }))]);
+    expect(longestMs()).toBe(160_000);
+    const invalid = sinkMessage(JSON.stringify({ room: { celsius: 9999 }, log: 'x'.repeat(20_000) }));
+    expect(await write(sink, [invalid])).toEqual(new Map([[0, expect.stringContaining('check constraint')]]));
+    expect(await rows()).toEqual([{ rows: 1001 }]);
   });
 
   it('converts Unix times by their number of digits, and rejects other numbers', async () => {
@@ -351,7 +364,10 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     await server.ask(setup);
     const sink = sinkTo();
     const why = expect.stringContaining(text);
-    expect(await attempt(sink, numbered(0, 8))).toEqual({ refused: [], deferred: [[7, { why }]] });
+    expect(await attempt(sink, numbered(0, 8))).toEqual({
+      refused: [],
+      deferred: [[7, { why, cause: 'inconclusive' }]],
+    });
     expect(await sinkTo().resumeOffset('sensors/#')).toBe(7);
     expect(await write(sink, numbered(7, 2))).toEqual(new Map([[0, why]]));
     expect(await rows()).toEqual([{ rows: 8 }]);

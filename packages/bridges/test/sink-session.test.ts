@@ -54,17 +54,17 @@ describe('messages for a sink', () => {
     await using _ = two;
     await publish('1');
     sink.answer = () => Promise.reject(new BridgeError('UNREACHED', 'status 503', { afterMs: 200_000 }));
-    await publish('2', '3', '4', '5', '6');
+    await publish('2', '3', '4', '5', '6', '7', '8');
     expect(two.bridge.state).toMatchObject({ kind: 'waiting', why: 'status 503' });
     sink.answer = async () => {};
     await two.advance(199_000);
     expect(sink.batches.flat()).toEqual(['1']);
     await two.advance(2_000);
-    expect(sink.batches.flat()).toEqual(['1', '2', '3', '4', '5', '6']);
-    expect(Math.max(...sink.batches.map(({ length }) => length))).toBe(3);
-    expect(new Set(sink.ids).size).toBe(6);
-    expect(sink.ids.length).toBeGreaterThan(6);
-    expect(two.bridge.stats).toMatchObject({ sent: 6, refused: 0 });
+    expect(sink.batches.flat()).toEqual(['1', '2', '3', '4', '5', '6', '7', '8']);
+    expect(sink.batches.map(({ length }) => length)).toEqual([1, 1, 2, 3, 1]);
+    expect(new Set(sink.ids).size).toBe(8);
+    expect(sink.ids.length).toBeGreaterThan(8);
+    expect(two.bridge.stats).toMatchObject({ sent: 8, refused: 0 });
     await two.bridge.close();
     expect(sink.closed).toBe(2);
     expect((await two.edge.broker.admin.client('$bridge/cloud'))?.waiting).toBe(0);
@@ -209,6 +209,8 @@ describe('messages for a sink', () => {
   it('are in flight together for different topics, and in order within a topic', async () => {
     const { two, accepted, gate, publish } = await concurrent(() => false);
     await using _ = two;
+    await publish('d1'); // a success opens the window
+    accepted.length = 0;
     let open = () => {};
     gate.open = new Promise((resolve) => {
       open = resolve;

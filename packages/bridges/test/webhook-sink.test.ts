@@ -99,6 +99,13 @@ describe('a webhook target', () => {
     [503, { 'retry-after': '999999' }, 600_000, /status 503/],
     [429, {}, undefined, /status 429/],
     [500, { 'retry-after': 'soon' }, undefined, /status 500/],
+  ])('throttles the bridge with status %d and %j', async (status, headers, afterMs, why) => {
+    answer = () => [status, headers, 'slowly'];
+    const { deferred } = await attempt(createSink(), [sinkMessage('x')]);
+    expect(deferred).toEqual([[0, { why: expect.stringMatching(why), cause: 'throttled', afterMs }]]);
+  });
+
+  it.each([
     [401, {}, undefined, /check the credentials/],
     [302, { location: '/new' }, undefined, /redirects to another URL/],
   ])('is retried after status %d with %j', async (status, headers, afterMs, why) => {
@@ -112,7 +119,16 @@ describe('a webhook target', () => {
     answer = () => [status];
     expect(await attempt(createSink(), [sinkMessage('x')])).toEqual({
       refused: [],
-      deferred: [[0, { why: `status ${status}`, isSuspect: status === 500 }]],
+      deferred: [
+        [
+          0,
+          {
+            why: `status ${status}`,
+            isSuspect: status === 500,
+            cause: [408, 504].includes(status) ? 'timeout' : undefined,
+          },
+        ],
+      ],
     });
   });
 

@@ -57,6 +57,16 @@ export interface Deferral {
    * on the same topic succeeds.
    */
   readonly isSuspect?: boolean;
+  /**
+   * A cause that changes how much is sent:
+   *
+   *   - `timeout`: the link or the target may be overloaded.
+   *   - `throttled`: the target limits the request rate. `afterMs` applies to all messages, and the sink keeps none.
+   *   - `inconclusive`: only a batch with more messages can show whether this one is at fault.
+   */
+  readonly cause?: 'timeout' | 'throttled' | 'inconclusive' | undefined;
+  /** Whether the sink keeps the message in a request that it repeats unchanged, however small the next batch is. */
+  readonly isBuffered?: boolean;
 }
 
 /** Deferrals by batch index. */

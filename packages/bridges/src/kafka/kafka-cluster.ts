@@ -98,13 +98,17 @@ export class KafkaCluster {
     });
   }
 
-  /** Resolves with an error code for each batch. Errors: UNREACHED, REFUSED. */
-  async send(leader: number, batches: readonly PartitionBatch[]): Promise<readonly number[]> {
+  /** Resolves with an error code for each batch. `extraMs` extends the timeout. Errors: UNREACHED, REFUSED. */
+  async send(leader: number, batches: readonly PartitionBatch[], extraMs: number): Promise<readonly number[]> {
     const address = this.#servers.get(leader);
     if (address === undefined) throw new BridgeError('UNREACHED', 'a Kafka partition has no leader');
-    const { codes, throttleMs } = await this.#tracked(address, async () =>
-      (await this.#connected(address)).request(produceRequest(batches)),
-    );
+    const { codes, throttleMs } = await this.#tracked(address, async () => {
+      // A hung broker still accepts connections, so it must answer a small request before it gets a long timeout.
+      if (extraMs > 0 && !this.#open.get(nameOf(address))?.isOpen) await this.#metadata(address, []);
+      const connection = await this.#connected(address);
+      const request = produceRequest(batches);
+      return await connection.request({ ...request, timeoutMs: request.timeoutMs + extraMs });
+    });
     // A leader that is cut off from its cluster times out, and its own metadata never shows its successor.
     if (codes.includes(REQUEST_TIMED_OUT)) this.#failed.add(nameOf(address));
     this.#throttledUntilMs.set(nameOf(address), this.#deps.clock.now() + throttleMs);

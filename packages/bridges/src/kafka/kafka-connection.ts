@@ -17,12 +17,13 @@ const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 /** The broker closed the connection, which is how Kafka rejects a request that it cannot parse. */
 export class ClosedByServer extends BridgeError {}
 
+export class TimedOut extends BridgeError {}
+
 export class KafkaConnection {
   readonly #stream: Duplex;
   readonly #clock: Clock;
   readonly #frames = new FrameSplitter();
   #hasResponded = false;
-  #hasTimedOut = false;
   #pending: { readonly resolve: (response: Buffer) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
   readonly #requests = new SerialQueue();
@@ -44,7 +45,7 @@ export class KafkaConnection {
   }
 
   get hasTimedOut(): boolean {
-    return this.#hasTimedOut;
+    return this.#closedBecause instanceof TimedOut;
   }
 
   /** Errors: UNREACHED. */
@@ -59,8 +60,7 @@ export class KafkaConnection {
     });
     this.#stream.write(frame);
     const timer = this.#clock.setTimer(timeoutMs, () => {
-      this.#hasTimedOut = true;
-      this.close(`the Kafka broker did not respond within ${timeoutMs / 1000} s`);
+      this.#end(new TimedOut('UNREACHED', `the Kafka broker did not respond within ${timeoutMs / 1000} s`));
     });
     try {
       return read(await response);

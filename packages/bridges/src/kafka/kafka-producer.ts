@@ -8,12 +8,13 @@
 import { encodeRecordBatch, isTopicName, type KafkaRecord, type ProducerId } from '@robustmq/kafka-wire';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
+import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import { pause } from '@robustmq/stdx/pause';
 import type { Deferral } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { DUPLICATE, describeTopicError, needsNewProducer, rejectionReason, UNKNOWN_TOPIC } from './error-codes.js';
 import type { KafkaCluster } from './kafka-cluster.js';
-import { ClosedByServer } from './kafka-connection.js';
+import { ClosedByServer, TimedOut } from './kafka-connection.js';
 import { partitionOf } from './partitioner.js';
 import type { TopicMetadata } from './topic-metadata.js';
 
@@ -37,6 +38,8 @@ interface Batch {
   attempts: number;
   /** How many times the broker closed the connection in response to this batch. */
   disconnects: number;
+  /** Whether a request to its broker has timed out while the batch was queued. */
+  hasTimedOut: boolean;
 }
 
 interface Partition {
@@ -106,7 +109,8 @@ export class KafkaProducer {
         if (leader === undefined) this.#onError(partition, missing.get(partition.topic) ?? UNKNOWN_TOPIC);
         else if (byLeader.get(leader)?.push(partition) === undefined) byLeader.set(leader, [partition]);
       }
-      await Promise.all([...byLeader].map(([leader, some]) => this.#drain(leader, some, { producer, signal })));
+      const shared = { producer, signal, leaders: byLeader.size };
+      await Promise.all([...byLeader].map(([leader, some]) => this.#drain(leader, some, shared)));
     } catch (error) {
       const why = unreachedMessage(error);
       for (const record of open) record.outcome ??= { kind: 'deferred', why };
@@ -158,7 +162,11 @@ export class KafkaProducer {
   async #drain(
     leader: number,
     partitions: readonly Partition[],
-    { producer, signal }: { readonly producer: ProducerId; readonly signal: AbortSignal },
+    {
+      producer,
+      signal,
+      leaders,
+    }: { readonly producer: ProducerId; readonly signal: AbortSignal; readonly leaders: number },
   ): Promise<void> {
     let left = partitions;
     while (left.length > 0) {
@@ -174,15 +182,18 @@ export class KafkaProducer {
         const codes = await this.#cluster.send(
           leader,
           sent.map((partition) => encode(partition, producer)),
+          extraMsFor(sent, leaders),
         );
         const again = sent.filter((partition, index) => this.#onResponse(partition, at(codes, index)) === 'continue');
         left = [...left.slice(sent.length), ...again.filter(({ batches }) => batches.length > 0)];
       } catch (error) {
         const why = unreachedMessage(error);
         if (error instanceof ClosedByServer) this.#onClosed(at(sent, 0));
+        const cause = error instanceof TimedOut ? 'timeout' : undefined;
         for (const partition of left) {
+          for (const batch of partition.batches) batch.hasTimedOut ||= cause === 'timeout';
           this.#topics.expire(partition.topic);
-          this.#defer(partition, { why });
+          this.#defer(partition, { why, cause });
         }
         return;
       }
@@ -244,7 +255,7 @@ export class KafkaProducer {
   }
 
   #defer(partition: Partition, deferral: Deferral): void {
-    const outcome = { kind: 'deferred', ...deferral } as const;
+    const outcome = { kind: 'deferred', isBuffered: true, ...deferral } as const;
     for (const record of partition.batches.flatMap(({ records }) => records)) {
       record.outcome = outcome;
       this.#queuedIn.set(record, partition);
@@ -256,7 +267,7 @@ const isOpen = ({ outcome }: Outgoing): boolean => outcome === undefined || outc
 
 function batchOf(records: Outgoing[]): Batch {
   const bytes = records.reduce((sum, record) => sum + record.bytes, BATCH_OVERHEAD_BYTES);
-  return { records, bytes, attempts: 0, disconnects: 0 };
+  return { records, bytes, attempts: 0, disconnects: 0, hasTimedOut: false };
 }
 
 function settle(batches: readonly Batch[], outcome: Outcome): void {
@@ -275,6 +286,18 @@ function inOneRequest(partitions: readonly Partition[]): readonly Partition[] {
     return bytes > REQUEST_BYTES_MAX;
   });
   return count < 0 ? partitions : partitions.slice(0, Math.max(1, count));
+}
+
+/**
+ * The time for the size of a request that shares the link with those to other leaders. Small records get it only after
+ * a timeout: a dead broker must be detected quickly, but a batch that was sent cannot be split.
+ */
+function extraMsFor(partitions: readonly Partition[], leaders: number): number {
+  const sent = partitions.map(({ batches }) => at(batches, 0));
+  const needsTime = sent.some(
+    ({ hasTimedOut, records }) => hasTimedOut || records.some(({ bytes }) => bytes > SMALL_TRANSFER_BYTES),
+  );
+  return needsTime ? extraTransferMs(leaders * sent.reduce((sum, { bytes }) => sum + bytes, 0)) : 0;
 }
 
 function encode({ topic, partition, sequence, batches }: Partition, producer: ProducerId) {

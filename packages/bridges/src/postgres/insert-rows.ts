@@ -2,7 +2,11 @@
 // https://www.postgresql.org/docs/current/errcodes-appendix.html
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import type { Client, DatabaseError } from 'pg';
+
+/** The timeout of a query without a large row. */
+export const QUERY_TIMEOUT_MS = 60_000;
 
 export interface Row {
   /** The index of the message in the batch. */
@@ -67,7 +71,7 @@ export class RowInserter {
   async #attempt(statement: string, rows: readonly Row[]): Promise<DatabaseError | undefined> {
     await this.#client.query('SAVEPOINT rows');
     try {
-      await this.#client.query(statement, [`[${rows.map(({ json }) => json).join(',')}]`]);
+      await sendRows(this.#client, statement, rows);
       return undefined;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
@@ -94,6 +98,20 @@ export class RowInserter {
     const source = names.length === 0 ? where.split('\n').at(-1) : `trigger ${names.join(' or ')}`;
     return `${errorMessage(error)} (${source}, SQLSTATE ${code})`;
   }
+}
+
+/** Small rows get no extra time, because the session that follows a timeout starts with a smaller batch. */
+async function sendRows(client: Client, text: string, rows: readonly Row[]): Promise<unknown> {
+  const array = `[${rows.map(({ json }) => json).join(',')}]`;
+  if (rows.every(({ json }) => Buffer.byteLength(json) <= SMALL_TRANSFER_BYTES))
+    return await client.query(text, [array]);
+  const timeoutMs = QUERY_TIMEOUT_MS + extraTransferMs(Buffer.byteLength(array));
+  // `pg` 8.11 reads the timeout of a single query only from a Query object.
+  const { Query } = await import('pg');
+  return await new Promise((resolve, reject) => {
+    const query = new Query(text, [array], (error, result) => (error ? reject(error) : resolve(result)));
+    client.query(Object.assign(query, { query_timeout: timeoutMs }));
+  });
 }
 
 function isAboutRow({ code = '', routine }: DatabaseError): boolean {

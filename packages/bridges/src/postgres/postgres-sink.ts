@@ -12,6 +12,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import { whyNotLoaded } from '@robustmq/stdx/missing-package';
 import type { Client } from 'pg';
 import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
@@ -22,17 +23,20 @@ import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions } from './connection-options.js';
-import { type Row, RowInserter } from './insert-rows.js';
+import { QUERY_TIMEOUT_MS, type Row, RowInserter } from './insert-rows.js';
 
-/** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
-const QUERY_TIMEOUT_MS = 60_000;
 /** How long PostgreSQL keeps the locks of a node that has failed in the middle of a transaction. */
 const IDLE_MS_MAX = 5_000;
+/** PostgreSQL counts as idle until it has decrypted the first TLS record of a query, which has up to 16 KiB. */
+const TLS_RECORD_MS = extraTransferMs(SMALL_TRANSFER_BYTES + 16 * 1024);
 const BATCH = 1000;
 /** Constraints are checked immediately, because a failure at COMMIT cannot be attributed to a row. */
-const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SET CONSTRAINTS ALL IMMEDIATE;
-  SET LOCAL lock_timeout = ${QUERY_TIMEOUT_MS / 2}; SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX};`;
+const begin = ({
+  ssl,
+}: Client): string => `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SET CONSTRAINTS ALL IMMEDIATE;
+  SET LOCAL lock_timeout = ${QUERY_TIMEOUT_MS / 2};
+  SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX + (ssl ? TLS_RECORD_MS : 0)};`;
 const PACKAGE = { name: 'pg', range: '^8.11', neededBy: 'this bridge' };
 
 export interface PostgresOptions extends TlsFiles {
@@ -104,7 +108,7 @@ export class PostgresSink implements Sink {
     return await this.#withClient(signal, async (client) => {
       const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
       const { streamRows, otherRows, unreadable } = this.#rowsOf(batch, await this.#columnTypes(client));
-      await client.query(`${BEGIN} ${this.#checkpoints.lock(client, filters)}`);
+      await client.query(`${begin(client)} ${this.#checkpoints.lock(client, filters)}`);
       if (filters.size > 0) await this.#verify(client, filters);
       const isNew = (index: number) => !this.#has(at(batch, index));
       const inserter = new RowInserter(client, this.#table);
@@ -120,7 +124,7 @@ export class PostgresSink implements Sink {
       await storeRejected(new Map(refused.filter(([index]) => index < end && isNew(index))));
       if (mayCommit?.() === false) await client.query('ROLLBACK');
       else await this.#commit(client, batch.slice(0, end));
-      return new Map(batch.slice(end).map((_, after) => [end + after, { why }]));
+      return new Map(batch.slice(end).map((_, after) => [end + after, { why, cause: 'inconclusive' }]));
     });
   }
 

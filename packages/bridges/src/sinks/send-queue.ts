@@ -6,9 +6,14 @@
 //   - A message that may itself cause the failure is a suspect, and is retried alone. If it keeps failing, a later
 //     message of its lane is sent first. If the later message succeeds and the suspect fails again, the suspect is
 //     rejected. An outage of the target would have failed both.
+//   - Overload counts against no message. congestion-window.ts limits how much is sent, and request-pacer.ts how often.
+//   - Suspects that have timed out take turns, so that they neither compete with each other nor fill the window.
 
+import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Deferral, Deferrals } from '../contract/sink-interface.js';
+import { CongestionWindow, type Flight } from './congestion-window.js';
+import { RequestPacer } from './request-pacer.js';
 
 export interface Queued {
   readonly lane: string;
@@ -21,6 +26,8 @@ export interface Retry<Item> {
   readonly item: Item;
   readonly deferral: Deferral;
   readonly attempts: number;
+  /** The failed attempts that overload does not explain. */
+  readonly failures: number;
   readonly untilMs: number;
   readonly step: 'retry' | 'overtake' | 'last attempt';
 }
@@ -32,12 +39,31 @@ const OVERTAKE_AFTER = 10;
 const OUTAGE = { batches: 20, intervalMs: 250 } as const;
 /** A single larger message is sent in a batch of its own. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
+/** An estimate of what is sent besides the payload, such as the id, the topic and the time. */
+const MESSAGE_OVERHEAD_BYTES = 256;
+/** The queue is stalled after this many deferrals of one message, or consecutive signs of overload. */
+const STALLED_AFTER = 3;
+
+type Stall<Item> = Pick<Retry<Item>, 'item' | 'deferral' | 'untilMs'>;
+
+const takesTurns = ({ deferral }: Retry<unknown>): boolean =>
+  deferral.isSuspect === true && deferral.cause === 'timeout';
 
 export class SendQueue<Item extends Queued> {
   bytes = 0;
   readonly #batchMax: number;
   readonly #inFlight = new Set<string>();
   readonly #retries = new Map<string, Retry<Item>>();
+  readonly #window = new CongestionWindow();
+  readonly #flights = new Map<readonly Item[], Flight>();
+  /** Batches whose failure is explained by overload. */
+  readonly #excused = new WeakSet<readonly Item[]>();
+  readonly #buffered = new WeakSet<Item>();
+  #pacer = new RequestPacer();
+  /** The in-flight batch of the suspect whose turn it is. */
+  #turn: readonly Item[] | undefined;
+  /** The latest timeout or throttled request, and how many there have been since the last success. */
+  #overload: (Stall<Item> & { count: number }) | undefined;
   #items: Item[] = [];
   #consecutiveFailures = 0;
   #noRetryBeforeMs = 0;
@@ -61,11 +87,27 @@ export class SendQueue<Item extends Queued> {
     return worst;
   }
 
-  /** The time of the next retry, or Infinity if there is none. */
-  get nextRetryMs(): number {
+  /** The failure to report, if there is a lasting one or the target has requested a pause. */
+  stall(nowMs: number): Stall<Item> | undefined {
+    const overload = this.#retries.size > 0 ? this.#overload : undefined;
+    if (overload && (overload.count >= STALLED_AFTER || nowMs < overload.untilMs)) return overload;
+    const { worst } = this;
+    return worst && worst.attempts >= STALLED_AFTER ? worst : undefined;
+  }
+
+  isPaused(nowMs: number): boolean {
+    return nowMs < this.#pacer.nextAtMs;
+  }
+
+  /** When to call take() again after an empty batch; Infinity if only a response or a new message can help. */
+  nextTakeMs(nowMs: number): number {
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const [lane, { untilMs }] of this.#retries) if (!this.#inFlight.has(lane)) nextMs = Math.min(nextMs, untilMs);
-    return Math.max(nextMs, this.#noRetryBeforeMs);
+    if (this.#items.length === 0) return nextMs;
+    if (this.isPaused(nowMs)) return this.#pacer.nextAtMs;
+    const { overdueAtMs } = this.#window;
+    if (this.#window.room(nowMs) === 0) return overdueAtMs > nowMs ? overdueAtMs : nextMs;
+    for (const retry of this.#retries.values()) nextMs = Math.min(nextMs, this.#dueMs(retry));
+    return nextMs;
   }
 
   add(item: Item): void {
@@ -93,6 +135,8 @@ export class SendQueue<Item extends Queued> {
   retryNow(): void {
     for (const [lane, retry] of this.#retries) this.#retries.set(lane, { ...retry, untilMs: 0 });
     this.#noRetryBeforeMs = 0;
+    this.#pacer = new RequestPacer();
+    this.#overload = undefined;
   }
 
   /** Returns the next batch, which is in flight until settle(). The batch is empty if nothing may be sent now. */
@@ -100,6 +144,9 @@ export class SendQueue<Item extends Queued> {
     const batch = this.#choose(nowMs);
     if (batch.length === 0) return batch;
     this.#remove(batch);
+    const size = batch.reduce((sum, item) => sum + this.#sizeOf(item), 0);
+    this.#flights.set(batch, this.#window.start(batch.length, size, nowMs));
+    this.#pacer.onStart(nowMs);
     for (const { lane, bytes } of batch) {
       this.#inFlight.add(lane);
       this.bytes -= bytes;
@@ -108,26 +155,69 @@ export class SendQueue<Item extends Queued> {
     return batch;
   }
 
-  /** Whether this in-flight message is on its last attempt, so that another deferral would reject it. */
-  isFinal({ lane }: Item, { isSuspect }: Deferral): boolean {
-    return isSuspect === true && this.#retries.get(lane)?.step === 'last attempt';
+  /** Adapts the window and the pace to the sink's result. Must precede isFinal() and settle(). */
+  onResult(batch: readonly Item[], deferrals: Deferrals, nowMs: number): void {
+    const flight = this.#flights.get(batch);
+    assert(flight !== undefined, 'a batch has one result');
+    const [index = 0, deferral] =
+      [...deferrals].find(([, { cause }]) => cause === 'timeout' || cause === 'throttled') ?? [];
+    if (deferral !== undefined) {
+      const { cause, afterMs = 0 } = deferral;
+      if (cause === 'timeout') this.#onTimeout(batch, flight, nowMs);
+      else this.#onThrottled(batch, flight, afterMs, nowMs);
+      const { count = 0, untilMs = nowMs } = this.#overload ?? {};
+      this.#overload = {
+        item: at(batch, index),
+        deferral,
+        count: count + 1,
+        untilMs: Math.max(untilMs, nowMs + afterMs),
+      };
+    } else if (deferrals.size < batch.length) {
+      this.#window.onSuccess(flight, nowMs);
+      this.#pacer.onSuccess(flight.startedMs);
+      if (this.#overload) this.#overload.count = 0;
+    }
+    this.#window.end(flight);
+    this.#flights.delete(batch);
+  }
+
+  #onTimeout(batch: readonly Item[], flight: Flight, nowMs: number): void {
+    // Load is not the cause if a suspect times out again, as the only one, while later requests succeed.
+    if (batch === this.#turn && flight.isOvertaken && !flight.isStale) return;
+    this.#window.onTimeout(flight, nowMs);
+    if (flight.hasCompeted || batch.length > 1) this.#excused.add(batch);
+  }
+
+  #onThrottled(batch: readonly Item[], flight: Flight, afterMs: number, nowMs: number): void {
+    this.#pacer.onThrottled(flight.startedMs, afterMs, nowMs);
+    this.#excused.add(batch);
+    // The same batch might never pass: the limit may count messages, or the sink may need more requests to bisect it.
+    if (batch.length > 1) this.#window.shrinkTo(flight.bytes / 2);
+  }
+
+  /** Whether a message of an in-flight batch was on its last attempt, so that this deferral rejects it. */
+  isFinal(batch: readonly Item[], index: number, { isSuspect }: Deferral): boolean {
+    if (isSuspect !== true || this.#excused.has(batch)) return false;
+    return this.#retries.get(at(batch, index).lane)?.step === 'last attempt';
   }
 
   /** Completes a batch and requeues its deferred messages. */
   settle(batch: readonly Item[], deferrals: Deferrals, nowMs: number): void {
     this.#consecutiveFailures = deferrals.size === batch.length ? this.#consecutiveFailures + 1 : 0;
     if (this.#consecutiveFailures === 0) this.#noRetryBeforeMs = 0;
+    if (batch === this.#turn) this.#turn = undefined;
     const failed = new Set<string>();
     for (const [index, item] of batch.entries()) {
       const { lane } = item;
       const deferral = deferrals.get(index);
       this.#inFlight.delete(lane);
       if (deferral !== undefined) this.add(item);
+      if (deferral?.isBuffered) this.#buffered.add(item);
       if (failed.has(lane)) continue;
-      if (deferral === undefined) this.#onSuccess(lane);
+      if (deferral === undefined) this.#onSuccess(item);
       else {
         failed.add(lane);
-        this.#onFailure(item, deferral, nowMs);
+        this.#onFailure(item, deferral, { nowMs, isExcused: this.#excused.has(batch) });
       }
     }
     if (failed.size > 0) this.#items.sort((a, b) => a.sequence - b.sequence);
@@ -141,18 +231,54 @@ export class SendQueue<Item extends Queued> {
     this.#items = head.filter((item) => !taken.has(item)).concat(this.#items);
   }
 
-  #choose(nowMs: number): Item[] {
+  /** The window cannot limit a message that the sink has buffered, and learns nothing from its success. */
+  #sizeOf(item: Item): number {
+    return this.#buffered.has(item) ? 0 : item.bytes + MESSAGE_OVERHEAD_BYTES;
+  }
+
+  #dueMs(retry: Retry<Item>): number {
+    const isBlocked = this.#inFlight.has(retry.item.lane) || (this.#turn !== undefined && takesTurns(retry));
+    return isBlocked ? Number.POSITIVE_INFINITY : Math.max(retry.untilMs, this.#noRetryBeforeMs);
+  }
+
+  #choose(nowMs: number): readonly Item[] {
+    const room = this.isPaused(nowMs) ? 0 : this.#window.room(nowMs);
+    if (room === 0) return [];
+    // After a failure, the other lanes go first. Otherwise slow retries could occupy a small window for ever.
+    const others = this.#consecutiveFailures > 0 ? this.#fill(room, () => false) : [];
+    if (others.length > 0) return others;
+    return this.#startTurn(nowMs) ?? this.#fill(room, (retry) => !takesTurns(retry) && nowMs >= this.#dueMs(retry));
+  }
+
+  /** Returns the batch of the timed-out suspect that has been due for longest, if any. */
+  #startTurn(nowMs: number): readonly Item[] | undefined {
+    let next: Retry<Item> | undefined;
+    for (const retry of this.#retries.values())
+      if (takesTurns(retry) && nowMs >= this.#dueMs(retry) && (!next || retry.untilMs < next.untilMs)) next = retry;
+    const item = next && this.#items.find(({ lane }) => lane === next.item.lane);
+    if (next === undefined || item === undefined) return undefined;
+    this.#turn = this.#alone(item, next);
+    return this.#turn;
+  }
+
+  #fill(room: number, mayRetry: (retry: Retry<Item>) => boolean): Item[] {
     const batch: Item[] = [];
     let bytes = 0;
+    let used = 0;
     for (const item of this.#items) {
       if (this.#inFlight.has(item.lane)) continue;
       const retry = this.#retries.get(item.lane);
       if (retry !== undefined) {
-        if (nowMs < Math.max(retry.untilMs, this.#noRetryBeforeMs)) continue;
+        if (!mayRetry(retry)) continue;
         const isAlone = retry.deferral.isSuspect === true && retry.attempts > 1;
         if (isAlone && batch.length > 0) continue;
-        if (isAlone) return [retry.step === 'overtake' ? this.#overtaking(item, retry) : item];
+        if (isAlone) return this.#alone(item, retry);
       }
+      const size = this.#sizeOf(item);
+      // Waiting for the window would block the lane for ever, because it grows only after a success.
+      const isNeeded = retry?.deferral.cause === 'inconclusive' && batch.length < 2 ** retry.attempts;
+      if (used > 0 && used + size > room && !isNeeded) break;
+      used += size;
       bytes += item.bytes;
       if (batch.length > 0 && bytes > BATCH_BYTES_MAX) break;
       if (batch.push(item) === this.#batchMax) break;
@@ -160,38 +286,50 @@ export class SendQueue<Item extends Queued> {
     return batch;
   }
 
+  #alone(suspect: Item, retry: Retry<Item>): Item[] {
+    return [retry.step === 'overtake' ? this.#overtaking(suspect, retry) : suspect];
+  }
+
   /**
    * Picks the later message that is sent ahead of a suspect. Each attempt picks a different one, because the message
    * right after the suspect may be bad too.
    */
-  #overtaking(suspect: Item, { attempts }: Retry<Item>): Item {
+  #overtaking(suspect: Item, { failures }: Retry<Item>): Item {
     const later = this.#items.filter((item) => item.lane === suspect.lane && item !== suspect);
-    return later[(attempts - OVERTAKE_AFTER) % later.length] ?? suspect;
+    return later[(failures - OVERTAKE_AFTER) % later.length] ?? suspect;
   }
 
-  #onSuccess(lane: string): void {
+  #onSuccess(item: Item): void {
+    const { lane } = item;
     const retry = this.#retries.get(lane);
-    if (retry?.step === 'overtake') this.#retries.set(lane, { ...retry, step: 'last attempt' });
+    if (retry?.step === 'overtake' && retry.item !== item) this.#retries.set(lane, { ...retry, step: 'last attempt' });
     else if (retry !== undefined) this.#retries.delete(lane);
   }
 
-  #onFailure(item: Item, deferral: Deferral, nowMs: number): void {
+  #onFailure(item: Item, deferral: Deferral, { nowMs, isExcused }: { nowMs: number; isExcused: boolean }): void {
     const { lane } = item;
     const before = this.#retries.get(lane);
     const untilMs = (attempts: number) =>
       nowMs + Math.max(deferral.afterMs ?? 0, Math.min(BACKOFF_MS.first * 2 ** (attempts - 1), BACKOFF_MS.longest));
+    const attempts = (before?.attempts ?? 0) + 1;
+    // The target has not looked at a throttled message, so the examination of a suspect stays at its step.
+    if (before?.deferral.isSuspect && deferral.cause === 'throttled') {
+      this.#retries.set(lane, { ...before, attempts, untilMs: untilMs(attempts) });
+      return;
+    }
     if (before?.step === 'overtake') {
       this.#retries.set(lane, { ...before, step: 'retry', untilMs: untilMs(before.attempts) });
       return;
     }
-    const attempts = (before?.attempts ?? 0) + 1;
+    const failures = (before?.failures ?? 0) + (isExcused ? 0 : 1);
     const isOvertaken =
       deferral.isSuspect === true &&
-      attempts >= OVERTAKE_AFTER &&
+      !isExcused &&
+      failures >= OVERTAKE_AFTER &&
       this.#items.some((other) => other.lane === lane && other !== item);
     const next = isOvertaken
       ? ({ step: 'overtake', untilMs: nowMs } as const)
       : ({ step: 'retry', untilMs: untilMs(attempts) } as const);
-    this.#retries.set(lane, { item, deferral, attempts, ...next });
+    this.#retries.set(lane, { item, deferral, attempts, failures, ...next });
   }
 }

@@ -48,8 +48,6 @@ const QUEUED_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** The minimum in-flight window for the local broker, unless the sink specifies its own. */
 const WINDOW_MIN = 1024;
-/** A message is reported as stalled after this many deferrals. */
-const STALLED_AFTER = 3;
 const PROBE_MS = 10_000;
 /** The grace period for in-flight batches when the session closes. */
 const LAST_BATCH_MS = 5_000;
@@ -75,6 +73,8 @@ export class SinkSession {
   readonly #hold: RejectionHold<QueuedMessage>;
   readonly #inFlight = new Set<Promise<void>>();
   #sequence = 0;
+  /** Whether the target has paused the queue, whose messages may expire meanwhile. */
+  #isThrottled = false;
   #probeAtMs: number;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
   #closedBecause: BridgeError | undefined;
@@ -119,9 +119,9 @@ export class SinkSession {
   }
 
   get stalled(): { readonly kind?: 'held'; readonly why: string; readonly untilMs: number } | undefined {
-    const { worst } = this.#queue;
-    if (worst === undefined || worst.attempts < STALLED_AFTER) return this.#hold.state;
-    const { item, deferral, untilMs } = worst;
+    const stall = this.#queue.stall(this.#deps.clock.now());
+    if (stall === undefined) return this.#hold.state;
+    const { item, deferral, untilMs } = stall;
     return { untilMs, why: `${deferral.why}; ${describe(item.message)} is retried` };
   }
 
@@ -242,6 +242,11 @@ export class SinkSession {
     const nowMs = clock.now();
     if (nowMs >= this.#hold.nextRetryMs) this.#requeue(this.#hold.takeRetries());
     this.#wakeAt(this.#hold.nextRetryMs);
+    if (this.#isThrottled && !this.#queue.isPaused(nowMs)) {
+      this.#isThrottled = false;
+      const expired = this.#discardExpired(this.#queue.items);
+      this.#queue.removeIf((item) => expired.has(item));
+    }
     while (this.#inFlight.size < (sink.concurrency ?? 1)) {
       const batch = this.#queue.take(nowMs);
       if (batch.length > 0) this.#track(this.#write(batch));
@@ -249,7 +254,7 @@ export class SinkSession {
         this.#probeAtMs = nowMs + PROBE_MS;
         this.#track(sink.probe?.(this.#stop.signal) ?? Promise.resolve());
       } else {
-        this.#wakeAt(Math.min(this.#queue.nextRetryMs, this.#probeAtMs));
+        this.#wakeAt(Math.min(this.#queue.nextTakeMs(nowMs), this.#probeAtMs));
         break;
       }
     }
@@ -305,9 +310,10 @@ export class SinkSession {
     const messages = batch.map(({ message }) => message);
     const work = { signal: this.#stop.signal, storeRejected, mayCommit: () => !isHeld };
     const deferrals = new Map<number, Deferral>((await sink.write(messages, work)) ?? []);
+    this.#queue.onResult(batch, deferrals, clock.now());
     const accepted = batch.filter((_, index) => !rejected.has(index) && !deferrals.has(index));
     for (const [index, deferral] of deferrals) {
-      if (!this.#queue.isFinal(at(batch, index), deferral)) continue;
+      if (!this.#queue.isFinal(batch, index, deferral)) continue;
       await store([[index, deferral.why]]);
       deferrals.delete(index);
     }
@@ -331,17 +337,24 @@ export class SinkSession {
     if (mayBePassed && this.#queue.length > WINDOW_MIN / 2) enlargeWindow(this.#deps.history, this.#queue.items, clock);
     // If a deferred message has expired, close the session, because the sink may still hold the message. The next
     // session discards it.
-    for (const [index, { why }] of deferrals) if (this.#isTooOld(at(batch, index).source)) this.close(why);
+    for (const [index, { why, cause }] of deferrals)
+      if (cause === 'throttled') this.#isThrottled = true;
+      else if (this.#isTooOld(at(batch, index).source)) this.close(why);
   }
 
   /** Queues messages that were held, unless they have expired meanwhile. */
   #requeue(items: readonly QueuedMessage[]): void {
     if (items.length === 0) return;
+    const expired = this.#discardExpired(items);
+    this.#queue.restore(items.filter((item) => !expired.has(item)));
+  }
+
+  #discardExpired(items: readonly QueuedMessage[]): ReadonlySet<QueuedMessage> {
     const expired = new Set(items.filter(({ source }) => this.#isTooOld(source)));
     this.#deps.stats.tooOld += expired.size;
     this.#deps.onDiscarded('tooOld', expired.size);
     for (const item of expired) this.#finish(item);
-    this.#queue.restore(items.filter((item) => !expired.has(item)));
+    return expired;
   }
 
   #finish(item: QueuedMessage): void {

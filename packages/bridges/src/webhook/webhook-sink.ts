@@ -3,7 +3,7 @@
 //   2xx                         the batch is stored
 //   408, 425, 5xx, no response  the batch is deferred; other topics continue
 //   409 to a retried request    deferred for a few minutes, because the first request may still be in progress
-//   429, or Retry-After         the session ends, so that nothing is sent during the delay
+//   429, or Retry-After         the batch is deferred, and all topics slow down
 //   401, 407, 3xx               the session ends, because the configuration is wrong
 //   any other 4xx               the message is rejected; a batch is bisected to find it
 //
@@ -13,19 +13,23 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
+import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { HttpPost, type HttpResponse, NoResponse } from './http-post.js';
 import { batchRequest, singleRequest } from './webhook-body.js';
 
-/** The request timeout. */
+/** The timeout of a request without a large message. */
 const REQUEST_TIMEOUT_MS = 30_000;
 /** The upper limit on a Retry-After delay. */
 const RETRY_AFTER_MS_MAX = 600_000;
 /** How long a request whose response was lost is assumed to be in progress. */
 const IN_PROGRESS_MS_MAX = 300_000;
-const SESSION_ERRORS = new Set([401, 407, 429]);
+const SESSION_ERRORS = new Set([401, 407]);
+const TOO_MANY_REQUESTS = 429;
+/** The server or a gateway has given up before the bridge. */
+const TIMEOUTS = new Set([408, 504]);
 const TRANSIENT = new Set([408, 425]);
 const CONFLICT = 409;
 
@@ -40,27 +44,37 @@ export interface WebhookOptions extends TlsFiles {
   readonly headers: Readonly<Record<string, string>>;
 }
 
+type HttpClient = Pick<HttpPost, 'send' | 'head' | 'close'>;
+
 interface Outcomes {
   readonly refused: Map<number, string>;
   readonly deferred: Map<number, Deferral>;
 }
 
+class TimedOut extends NoResponse {}
+
 export class WebhookSink implements Sink {
   readonly #options: WebhookOptions;
   readonly #clock: Clock;
-  readonly #post: HttpPost;
+  readonly #post: HttpClient;
   readonly #closed = new AbortController();
   readonly #startedAtMs: number;
+  /** For each request in flight, the most requests that have shared the link during it. */
+  readonly #inFlight = new Set<{ sharedBy: number }>();
   /**
    * A request is in doubt if it ended without a definite response, but the server may have received it. For each
    * message, this is when its last such request ended.
    */
   readonly #inDoubtSinceMs = new WeakMap<SinkMessage, number>();
 
-  constructor(options: WebhookOptions, clock: Clock) {
+  constructor(
+    options: WebhookOptions,
+    clock: Clock,
+    post: HttpClient = new HttpPost(new URL(options.url), options, clock),
+  ) {
     this.#options = options;
     this.#clock = clock;
-    this.#post = new HttpPost(new URL(options.url), options, clock);
+    this.#post = post;
     this.#startedAtMs = clock.now();
   }
 
@@ -77,7 +91,7 @@ export class WebhookSink implements Sink {
    * authentication error counts as success. Errors: UNREACHED.
    */
   async check(): Promise<string[]> {
-    const response = await this.#withTimeout(this.#closed.signal, (signal) =>
+    const response = await this.#withTimeout(this.#closed.signal, 0, (signal) =>
       this.#post.head(this.#options.headers, signal),
     );
     if (response instanceof NoResponse) throw new BridgeError('UNREACHED', response.message);
@@ -122,16 +136,17 @@ export class WebhookSink implements Sink {
   #outcomeOf(response: HttpResponse | NoResponse, first: SinkMessage): Deferral | string | undefined {
     if (response instanceof NoResponse) {
       this.#markInDoubt(first);
-      return { why: response.message, isSuspect: true };
+      return { why: response.message, isSuspect: true, cause: response instanceof TimedOut ? 'timeout' : undefined };
     }
     const { status, text, retryAfter, isRepeated } = response;
     if (status >= 200 && status < 300) return undefined;
     const isTransient = status >= 500 || TRANSIENT.has(status);
-    if (status < 400 || SESSION_ERRORS.has(status) || (isTransient && retryAfter !== undefined))
-      throw this.#sessionError(response);
+    if (status < 400 || SESSION_ERRORS.has(status)) throw this.#sessionError(response);
     const why = `status ${status}${text === '' ? '' : `: ${text}`}`;
     if (isTransient || isRepeated) this.#markInDoubt(first);
-    if (isTransient) return { why, isSuspect: status === 500 };
+    if (status === TOO_MANY_REQUESTS || (isTransient && retryAfter !== undefined))
+      return { why, cause: 'throttled', afterMs: this.#delayOf(retryAfter) };
+    if (isTransient) return { why, isSuspect: status === 500, cause: TIMEOUTS.has(status) ? 'timeout' : undefined };
     return status === CONFLICT && this.#mayBeInProgress(first) ? { why } : why;
   }
 
@@ -150,41 +165,52 @@ export class WebhookSink implements Sink {
       ? singleRequest(at(batch, 0), this.#clock)
       : batchRequest(batch, this.#clock));
     const all = { ...headers, ...this.#options.headers, 'content-length': headers['content-length'] };
-    return await this.#withTimeout(signal, (either) => this.#post.send({ headers: all, body }, either));
+    // A batch of small messages gets no extra time, because a smaller batch can follow its timeout.
+    const needsTime = batch.length === 1 || batch.some(({ payload }) => payload.length > SMALL_TRANSFER_BYTES);
+    const bytes = Number(headers['content-length']);
+    const largeBytes = needsTime && bytes > SMALL_TRANSFER_BYTES ? bytes : 0;
+    return await this.#withTimeout(signal, largeBytes, (either) => this.#post.send({ headers: all, body }, either));
   }
 
-  /** Errors: UNREACHED. */
+  /** Allows for sending `largeBytes` with this request's share of the minimum rate. Errors: UNREACHED. */
   async #withTimeout(
     signal: AbortSignal,
+    largeBytes: number,
     send: (signal: AbortSignal) => Promise<HttpResponse>,
   ): Promise<HttpResponse | NoResponse> {
     using request = new LinkedAbortController(signal);
-    const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => request.abort());
+    const link = { sharedBy: 1 };
+    this.#inFlight.add(link);
+    for (const one of this.#inFlight) one.sharedBy = Math.max(one.sharedBy, this.#inFlight.size);
+    let timeoutMs = REQUEST_TIMEOUT_MS;
+    const extendOrAbort = (): void => {
+      const moreMs = REQUEST_TIMEOUT_MS + extraTransferMs(largeBytes * link.sharedBy) - timeoutMs;
+      timeoutMs += moreMs;
+      if (moreMs > 0) timer = this.#clock.setTimer(moreMs, extendOrAbort);
+      else request.abort();
+    };
+    let timer = this.#clock.setTimer(timeoutMs, extendOrAbort);
     try {
       return await send(request.signal);
     } catch (cause) {
       if (request.signal.aborted && !signal.aborted)
-        return new NoResponse(`no response within ${REQUEST_TIMEOUT_MS / 1000} s`, { wasIdle: false });
+        return new TimedOut(`no response within ${timeoutMs / 1000} s`, { wasIdle: false });
       if (cause instanceof NoResponse) return cause;
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });
     } finally {
       timer.cancel();
+      this.#inFlight.delete(link);
     }
   }
 
-  #sessionError({ status, retryAfter, text }: HttpResponse): BridgeError {
-    const advice =
-      status < 400
-        ? ': the server redirects to another URL: set url to it'
-        : status === 401 || status === 407
-          ? ': check the credentials'
-          : text && `: ${text}`;
-    const afterMs = retryAfter === undefined ? undefined : this.#delayOf(retryAfter);
-    return new BridgeError('UNREACHED', `status ${status}${advice}`, { afterMs });
+  #sessionError({ status, retryAfter }: HttpResponse): BridgeError {
+    const advice = status < 400 ? 'the server redirects to another URL: set url to it' : 'check the credentials';
+    return new BridgeError('UNREACHED', `status ${status}: ${advice}`, { afterMs: this.#delayOf(retryAfter) });
   }
 
   /** Parses Retry-After: seconds or a date [RFC 9110, 10.2.3]. */
-  #delayOf(retryAfter: string): number | undefined {
+  #delayOf(retryAfter: string | undefined): number | undefined {
+    if (retryAfter === undefined) return undefined;
     const ms = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - this.#clock.wallTime();
     return Number.isNaN(ms) ? undefined : Math.min(Math.max(ms, 0), RETRY_AFTER_MS_MAX);
   }
