@@ -66,14 +66,17 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     ]);
   });
 
-  it('extends the timeout for a large row, but not for many small ones', async () => {
-    const sink = sinkTo({ columns: { ...columns, note: `\${payload}` } });
+  it.each([
+    [60_000, ''],
+    [600_000, '?query_timeout=600000'],
+  ])('extends a timeout of %i ms for a large row, but not for many small ones', async (ms, parameters) => {
+    const sink = sinkTo({ url: server.url + parameters, columns: { ...columns, note: `\${payload}` } });
     using timers = jest.spyOn(globalThis, 'setTimeout');
-    const longestMs = () => Math.max(...timers.mock.calls.map(([, ms = 0]) => ms));
+    const longestMs = () => Math.max(...timers.mock.calls.map(([, delayMs = 0]) => delayMs));
     await write(sink, numbered(0, 1000));
-    expect(longestMs()).toBe(60_000);
+    expect(longestMs()).toBe(ms);
     await write(sink, [sinkMessage(JSON.stringify({ log: 'x'.repeat(115 * 1024) }))]);
-    expect(longestMs()).toBe(160_000);
+    expect(longestMs()).toBe(ms + 100_000);
     const invalid = sinkMessage(JSON.stringify({ room: { celsius: 9999 }, log: 'x'.repeat(20_000) }));
     expect(await write(sink, [invalid])).toEqual(new Map([[0, expect.stringContaining('check constraint')]]));
     expect(await rows()).toEqual([{ rows: 1001 }]);

@@ -5,9 +5,6 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import type { Client, DatabaseError } from 'pg';
 
-/** The timeout of a query without a large row. */
-export const QUERY_TIMEOUT_MS = 60_000;
-
 export interface Row {
   /** The index of the message in the batch. */
   readonly index: number;
@@ -41,11 +38,14 @@ export class RowInserter {
   lastInserted = -1;
   readonly #client: Client;
   readonly #table: string;
+  readonly #timeoutMs: number;
   #triggers: readonly { readonly name: string; readonly routine: string }[] | undefined;
 
-  constructor(client: Client, table: string) {
+  /** `timeoutMs` is the client's query timeout, which a large row extends. */
+  constructor(client: Client, table: string, timeoutMs: number) {
     this.#client = client;
     this.#table = table;
+    this.#timeoutMs = timeoutMs;
   }
 
   /** Inserts the rows and records the rejected ones. Throws errors that affect all rows. */
@@ -71,7 +71,7 @@ export class RowInserter {
   async #attempt(statement: string, rows: readonly Row[]): Promise<DatabaseError | undefined> {
     await this.#client.query('SAVEPOINT rows');
     try {
-      await sendRows(this.#client, statement, rows);
+      await sendRows(this.#client, statement, rows, this.#timeoutMs);
       return undefined;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
@@ -101,11 +101,11 @@ export class RowInserter {
 }
 
 /** Small rows get no extra time, because the session that follows a timeout starts with a smaller batch. */
-async function sendRows(client: Client, text: string, rows: readonly Row[]): Promise<unknown> {
+async function sendRows(client: Client, text: string, rows: readonly Row[], usualMs: number): Promise<unknown> {
   const array = `[${rows.map(({ json }) => json).join(',')}]`;
   if (rows.every(({ json }) => Buffer.byteLength(json) <= SMALL_TRANSFER_BYTES))
     return await client.query(text, [array]);
-  const timeoutMs = QUERY_TIMEOUT_MS + extraTransferMs(Buffer.byteLength(array));
+  const timeoutMs = usualMs + extraTransferMs(Buffer.byteLength(array));
   // `pg` 8.11 reads the timeout of a single query only from a Query object.
   const { Query } = await import('pg');
   return await new Promise((resolve, reject) => {

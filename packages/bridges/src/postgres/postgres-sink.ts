@@ -23,9 +23,11 @@ import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions } from './connection-options.js';
-import { QUERY_TIMEOUT_MS, type Row, RowInserter } from './insert-rows.js';
+import { type Row, RowInserter } from './insert-rows.js';
 
+/** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
+const QUERY_TIMEOUT_MS = 60_000;
 /** How long PostgreSQL keeps the locks of a node that has failed in the middle of a transaction. */
 const IDLE_MS_MAX = 5_000;
 /** PostgreSQL counts as idle until it has decrypted the first TLS record of a query, which has up to 16 KiB. */
@@ -111,7 +113,9 @@ export class PostgresSink implements Sink {
       await client.query(`${begin(client)} ${this.#checkpoints.lock(client, filters)}`);
       if (filters.size > 0) await this.#verify(client, filters);
       const isNew = (index: number) => !this.#has(at(batch, index));
-      const inserter = new RowInserter(client, this.#table);
+      // `pg` prefers the timeout in the URL.
+      const timeoutMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
+      const inserter = new RowInserter(client, this.#table, timeoutMs);
       await inserter.insert(
         this.#insert,
         streamRows.filter(({ index }) => isNew(index)),
