@@ -317,7 +317,8 @@ it('draws every setting of the logins, the rules, the listeners and the plug-ins
   expect(keys.filter((key) => /^mqtt\.(auth|acl|listeners|plugins)\b/.test(key) && !isDrawn(key))).toEqual([]);
 });
 
-const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
+/** Few seeds need a provisional denial. The default range has some for a pending login and for an added claim. */
+const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 240);
 const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 30) }, (_, index) => FIRST_SEED + index);
 
 it.each(SEEDS)('a reload is safe in every state, with seed %i', async (seed) => {
