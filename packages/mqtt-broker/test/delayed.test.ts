@@ -5,6 +5,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, type ReadOptions, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import { freesSpace } from '@robustmq/storage-adapter/internal';
+import { DelayedStore } from '../src/delayed/delayed-store.js';
 import { AccessStore } from '../src/index.js';
 import { findEarlierAttempt } from '../src/log/find-earlier-attempt.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
@@ -35,6 +36,17 @@ function fillDisk({ storage }: TestBroker) {
 }
 
 describe('A delayed PUBLISH', () => {
+  it('is read in batches of about 8 MiB', async () => {
+    await using broker = await start();
+    const payload = Buffer.alloc(1024 * 1024);
+    for (let n = 0; n < 10; n++) await broker.broker.publish({ topicName: `$delayed/5/${n}`, payload, qos: 1 });
+    using read = jest.spyOn(DelayedStore.prototype, 'read');
+    const readsAtDelivery: number[] = [];
+    broker.broker.subscribe('+', () => void readsAtDelivery.push(read.mock.calls.length));
+    await broker.advance('6s');
+    expect(readsAtDelivery).toEqual([...Array(8).fill(8), 10, 10]);
+  });
+
   it('uses the disk reserve when it is due, because nothing else frees its space', async () => {
     await using broker = await start();
     const reader = await broker.connect({

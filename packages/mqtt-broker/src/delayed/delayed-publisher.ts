@@ -97,9 +97,9 @@ interface Due {
   readonly read: PromiseSettledResult<Read>;
 }
 
-/** Messages published per batch: enough for a group commit, but few enough to bound memory use. */
-const PUBLISH_BATCH_SIZE = 256;
-assert(PUBLISH_BATCH_SIZE < SESSION_OPTIONS.appendingMessagesMax.standard, 'a batch must not cause backpressure');
+/** The limits of a batch: enough for a group commit, but small enough to bound memory use. */
+const PUBLISH_BATCH = { messages: 256, bytes: 8 * 1024 * 1024 } as const;
+assert(PUBLISH_BATCH.messages < SESSION_OPTIONS.appendingMessagesMax.standard, 'a batch must not cause backpressure');
 const RETRY_MS = 1000;
 /** Covers the clock skew and the fencing of the broker that published before this one. */
 const HANDOVER_MS = 10_000;
@@ -376,7 +376,7 @@ export class DelayedPublisher {
     await shards.bridgesMoved;
     while (this.#state === 'open' && this.#duty?.isOurs() !== false) {
       this.#release(clock.now());
-      const taken = store.takeDue(clock.wallTime(), PUBLISH_BATCH_SIZE);
+      const taken = store.takeDue(clock.wallTime(), PUBLISH_BATCH);
       if (taken.length === 0) {
         if (this.#retryQueue.isEmpty) this.#lateRetained.clear();
         return;

@@ -275,12 +275,19 @@ export class DelayedStore {
     });
   }
 
-  /** Takes up to `most` due entries off the heap. They stay in storage until remove() is called. */
-  takeDue(nowMs: number, most: number): DelayedEntry[] {
+  /** Takes due entries off the heap until a limit is reached. They stay in storage until remove() is called. */
+  takeDue(nowMs: number, limits: { readonly messages: number; readonly bytes: number }): DelayedEntry[] {
     const due: DelayedEntry[] = [];
-    while (due.length < most && (this.nextDueAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) {
+    let bytes = 0;
+    while (
+      due.length < limits.messages &&
+      bytes < limits.bytes &&
+      (this.nextDueAtMs ?? Number.POSITIVE_INFINITY) <= nowMs
+    ) {
       const entry = this.#heap.shift();
-      if (entry !== undefined && this.#waits(entry)) due.push(entry);
+      if (entry === undefined || !this.#waits(entry)) continue;
+      due.push(entry);
+      bytes += entry.bytes;
     }
     return due;
   }
