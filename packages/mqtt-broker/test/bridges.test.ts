@@ -92,6 +92,29 @@ describe('The bridge flag', () => {
     ]);
   });
 
+  it.each([
+    [4, ['earlier']],
+    [5, []],
+  ] as const)(
+    'returns the retained messages of earlier connections, unlike No Local: version %i',
+    async (version, expected) => {
+      await using broker = await TestBroker.start({ meta: createMemoryMeta() });
+      const connectAndRetain = async (topicName: string) => {
+        const client = await broker.connect({ version, bridge: version === 4, clientId: 'site' });
+        await broker.advance('1s');
+        client.publish({ topicName, payload: 'on', qos: 1, retain: true });
+        await client.receive('puback');
+        return client;
+      };
+      await connectAndRetain('earlier');
+      const client = await connectAndRetain('current');
+      await client.subscribe('#', { noLocal: version === 5 });
+      client.publish({ topicName: 'live', payload: 'on', retain: true });
+      await broker.idle();
+      expect(client.take()).toMatchObject(expected.map((topicName) => ({ topicName, retain: true })));
+    },
+  );
+
   it('does not change shared subscriptions', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const client = await broker.connect({ version: 4, bridge: true });

@@ -134,6 +134,7 @@ export class Connection
   declare loginPermissions?: string | undefined;
   /** Whether the client has asked to be told that its unanswered messages were not stored. */
   declare resendsUnstored?: true;
+  declare bridgeSinceMs?: number;
   /** Set while a planned disconnect waits for storage, and once nothing is left to answer. */
   #answers: Timer | 'complete' | undefined;
 
@@ -544,6 +545,7 @@ export class Connection
     this.profile = wireProfile(packet);
     this.requestedSessionExpiry = requestedExpiry(packet);
     this.cleanStart = packet.cleanStart;
+    if (packet.bridge) this.bridgeSinceMs = this.#deps.clock.wallTime();
     if (hasUserProperty(packet.properties, PUBLISHER_PROPERTY)) this.resendsUnstored = true;
     this.revocationGeneration = this.#deps.revocations?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;

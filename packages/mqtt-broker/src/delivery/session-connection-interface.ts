@@ -53,6 +53,8 @@ export interface SessionPort extends ClientIdentity {
   readonly maximumPacketSize: number;
   /** Whether the client cannot handle a message with several Subscription Identifiers. Default: false. */
   readonly takesSingleIdentifier?: boolean;
+  /** @internal The time of the CONNECT, if it had the bridge flag of MQTT 3. */
+  readonly bridgeSinceMs?: number;
   /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
   readonly aliases: OutboundAliases | undefined;
   /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */

@@ -69,6 +69,19 @@ const termsOf = ({ record: { qos, identifier } }: ActiveSubscription): Subscript
   subscriptionIdentifiers: identifier === undefined ? undefined : [identifier],
 });
 
+/**
+ * Whether No Local withholds a retained message. A client with the bridge flag gets those of its earlier connections,
+ * because it is a broker that may have restarted without them.
+ */
+function isEcho(
+  { clientId, openPort }: Session,
+  { record }: ActiveSubscription,
+  message: Pick<StoredMessage, 'publisherId' | 'publishedAtMs'>,
+): boolean {
+  if (!record.noLocal || message.publisherId !== clientId) return false;
+  return openPort?.bridgeSinceMs === undefined || message.publishedAtMs > openPort.bridgeSinceMs;
+}
+
 /** The remaining budget of this event-loop iteration. */
 interface Budget {
   messages: number;
@@ -264,7 +277,7 @@ export class PagedRetainedDelivery {
     { topicName, publishedAtMs }: OutgoingMessage,
   ): void {
     const { retained, clock, stats } = this.#deps;
-    const { openPort: port, clientId } = session;
+    const { openPort: port } = session;
     const stored = retained.get(topicName);
     const isReplaced = retained.isBeingReplaced(topicName);
     if (port?.isLeaving !== false || (stored === undefined && !isReplaced)) return;
@@ -272,7 +285,7 @@ export class PagedRetainedDelivery {
     const outdatedMs = Math.max(publishedAtMs, stored?.publishedAtMs ?? 0);
     if (!this.#markSentAhead(session, subscription, topicName, outdatedMs)) return;
     if (stored === undefined || isReplaced || retained.expiryOf(stored) <= clock.wallTime()) return;
-    if (subscription.record.noLocal && stored.publisherId === clientId) return;
+    if (isEcho(session, subscription, stored)) return;
     const message = new OutgoingMessage(stored, expiryNow(clock, stored), 'own');
     const terms = termsOf(subscription);
     // Only QoS 0 can pass a full send window.
@@ -463,19 +476,19 @@ export class PagedRetainedDelivery {
     }: { readonly stored: StoredMessage; readonly terms: SubscriptionGrant; readonly nowMs: number },
   ): 'done' | 'blocked' {
     const { retained, orders } = this.#deps;
-    const { topicName, publisherId } = stored;
+    const { topicName } = stored;
     const outdatedMs = this.#sentAhead(session, subscription)?.topics.get(topicName);
     if (outdatedMs !== undefined && stored.publishedAtMs <= outdatedMs) return 'done';
     const held = orders.of(session)?.held;
     const change = held?.firstChangeOf(topicName);
     if (change !== undefined && change.publishedAtMs <= stored.publishedAtMs) {
-      const isOwn = subscription.record.noLocal && change.publisherId === session.clientId;
+      const isOwn = isEcho(session, subscription, change);
       return isOwn || change.payload.length === 0 ? 'done' : this.#send(session, terms, change);
     }
     if (retained.isBeingReplaced(topicName) && held?.holdsAllChanges !== true) replaced.push(stored.bytes);
     else if (retained.expiryOf(stored) <= nowMs)
       retained.expire(stored); // [MQTT-3.3.2-5]
-    else if (subscription.record.noLocal && publisherId === session.clientId)
+    else if (isEcho(session, subscription, stored))
       return 'done'; // [MQTT-3.8.3-3]
     else return this.#send(session, terms, new OutgoingMessage(stored, expiryNow(this.#deps.clock, stored), 'own'));
     return 'done';
