@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 it('the topics of all nodes form one tree, with each message counted once', async () => {
@@ -172,4 +172,12 @@ it('the history preserves a peak among fast messages, starts at the first query,
   });
   await publish(Array.from({ length: 300 }, () => 1));
   expect((await history()).isSampled).toBe(true);
+});
+
+it('a publish does not count the subscribers that it has not inspected as delivered', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  jest.spyOn(api.broker.broker.admin, 'receivers').mockReturnValue({ receivers: [], more: 100 });
+  const { body } = await api.ask('/publish', { body: { topic: 'a' } });
+  expect(body).toMatchObject({ got: 0, say: 'The outcome for 100 subscriptions was not inspected.' });
 });

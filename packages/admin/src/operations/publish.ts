@@ -11,7 +11,7 @@ import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
 import { getTopicDetails } from './topics.js';
 
-/** The number of subscribers listed in the response. All of them are counted. */
+/** The number of subscribers listed in the response. All inspected ones are counted. */
 const SUBSCRIBERS_MAX = 100;
 const ORDER = { dropped: 0, queued: 1, delivered: 2 } as const;
 
@@ -69,8 +69,13 @@ export const publish = defineOperation({
       })),
     );
     const count = (outcome: string) => subscribers.filter((one) => one.outcome === outcome).length;
-    const unlisted = answers.reduce((sum, { more }) => sum + more, 0);
-    const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
+    const notInspected = answers.reduce((sum, { more }) => sum + more, 0);
+    const counts = {
+      delivered: count('delivered'),
+      queued: count('queued'),
+      dropped: count('dropped'),
+      ...(notInspected > 0 && { notInspected }),
+    };
     const stream = broker.streams.status.active.find(({ topicFilter }) => topicMatches(topicFilter, topic))?.name;
     return {
       message: describePublish({ ...input, stream }, counts, deletion, withoutStandbys(missing)),
@@ -94,7 +99,12 @@ function asInvalidTopic(error: unknown): never {
 /** "Delivered to 2 clients, queued for 1." */
 function describePublish(
   { topic, retain, stream }: PublishRequest & { readonly stream: string | undefined },
-  { delivered, queued, dropped }: Pick<PublishResult, 'delivered' | 'queued' | 'dropped'>,
+  {
+    delivered,
+    queued,
+    dropped,
+    notInspected = 0,
+  }: Pick<PublishResult, 'delivered' | 'queued' | 'dropped' | 'notInspected'>,
   deletion: 'deleted' | 'none' | undefined,
   missing: readonly MissingNode[],
 ): string {
@@ -107,6 +117,7 @@ function describePublish(
     deletion === 'deleted' && `The retained message of ${topic} was deleted.`,
     deletion === 'none' && `${topic} had no retained message to delete.`,
     counts.length > 0 && `${counts.join(', ')}.`,
+    notInspected > 0 && `The outcome for ${plural(notInspected, 'subscription')} was not inspected.`,
   ].filter(Boolean);
   if (sentences.length > 0) return sentences.join(' ');
   if (missing.length > 0)

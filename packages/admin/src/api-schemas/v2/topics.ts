@@ -121,6 +121,12 @@ export const PublishResult = Result.extend({
   delivered: z.number().describe('The number of subscribers to which the message was sent.'),
   queued: z.number(),
   dropped: z.number(),
+  notInspected: z
+    .number()
+    .optional()
+    .describe(
+      'The subscriptions that are in no other count, because a node has over 10,000. They are served as usual.',
+    ),
   subscribers: z
     .array(
       z.object({
