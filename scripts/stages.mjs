@@ -257,7 +257,14 @@ export const STAGES = {
         'test/operation-table',
         'test/settings-changes',
       ],
-      'packages/bridges': ['test/kafka-faults', 'test/rejection-hold', 'test/sink-overload', 'test/server-name'],
+      'packages/bridges': [
+        'test/kafka-faults',
+        'test/mqtt-retained',
+        'test/mqtt-slow-link',
+        'test/rejection-hold',
+        'test/sink-overload',
+        'test/server-name',
+      ],
       'packages/journal-engine': [
         'src/journal-shard-storage',
         'src/repair/repair-disk',

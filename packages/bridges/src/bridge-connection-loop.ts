@@ -6,7 +6,7 @@ import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';
+import { type BridgeShortfall, type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
 import type { DeadLetterResender, ResendCount } from './queue/resend-dead-letters.js';
 
@@ -38,6 +38,7 @@ export interface BridgeDeps {
   /** Whether the queue must be prepared again. A stream change waits for that, so it also ends a backoff. */
   readonly hasStreamChanged?: () => Promise<boolean>;
   readonly resend: Pick<DeadLetterResender, 'request'>;
+  readonly shortfall?: () => BridgeShortfall;
   /** Called when this node takes over the bridge, and whenever the bridge connects or disconnects while it owns it. */
   readonly onConnectionState?: ((state: '0' | '1') => void) | undefined;
 }
@@ -100,6 +101,10 @@ export class Bridge {
   /** Names the inbound filters that the remote broker refuses, while the other routes work. */
   get refusal(): string | undefined {
     return this.#session?.refusal;
+  }
+
+  get shortfall(): BridgeShortfall | undefined {
+    return this.#deps.shortfall?.();
   }
 
   /** Skips the current backoff delay. */

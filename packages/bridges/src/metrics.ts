@@ -45,12 +45,13 @@ export function registerBridgeMetrics(
   metrics.counter(
     {
       name: 'bridge_dropped_total',
-      help: 'Messages that were dropped, by reason: age (older than max_age) or path (loop detected).',
+      help: 'Messages that were dropped, by reason: age (older than max_age), path (loop detected) or congested (QoS 0 for a slow target).',
     },
     () =>
-      bridges().flatMap(({ name: bridge, stats: { tooOld, looped } }) => [
+      bridges().flatMap(({ name: bridge, stats: { tooOld, looped }, shortfall }) => [
         { labels: { bridge, reason: 'age' }, value: tooOld },
         { labels: { bridge, reason: 'path' }, value: looped },
+        { labels: { bridge, reason: 'congested' }, value: shortfall?.droppedQos0Messages ?? 0 },
       ]),
   );
 }

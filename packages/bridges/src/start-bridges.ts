@@ -19,6 +19,8 @@ import { defaultStateTopic, publishLocalState } from './mqtt/connection-state-to
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
 import { DisconnectDiagnosis } from './mqtt/disconnect-diagnosis.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
+import { QoS0Budget } from './mqtt/qos0-budget.js';
+import { RetainedAttempts } from './mqtt/retained-attempts.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
 import { clientIdOf } from './queue/local-session.js';
 import {
@@ -50,6 +52,8 @@ export interface BridgeSettings extends SinkSettings {
   readonly keep_alive_seconds: number;
   readonly notify: boolean;
   readonly notify_topic?: string | undefined;
+  readonly notify_local_only?: boolean | undefined;
+  readonly protocol_version?: '3.1.1' | '5' | undefined;
   readonly max_qos?: number | undefined;
   readonly retain?: boolean | undefined;
   readonly preset: keyof typeof PRESETS;
@@ -91,6 +95,8 @@ export function checkBridge(settings: BridgeSettings): void {
     max_qos: settings.max_qos === 0,
     retain: settings.retain === false,
     notify_topic: settings.notify_topic !== undefined,
+    notify_local_only: settings.notify_local_only === true,
+    protocol_version: settings.protocol_version !== undefined,
   };
   for (const [setting, isUsed] of Object.entries(mqttSettings))
     if (isUsed) throw new BridgeError('INVALID_URL', `${setting} requires an MQTT broker as the target`);
@@ -207,12 +213,15 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     settings.alpn ?? preset.alpn?.[cert === undefined && username !== undefined ? 'password' : 'certificate'];
   const clientId = settings.client_id ?? `${clusterId}-${name}`;
   const maximumQoS: 0 | 1 = settings.max_qos === 0 ? 0 : 1;
+  const localStateTopic = settings.notify ? (settings.notify_topic ?? defaultStateTopic(clientId)) : undefined;
   return {
     name,
     urls,
     clientId,
     keepAliveSeconds: settings.keep_alive_seconds,
-    stateTopic: settings.notify ? (settings.notify_topic ?? defaultStateTopic(clientId)) : undefined,
+    protocolVersion: settings.protocol_version,
+    localStateTopic,
+    stateTopic: settings.notify_local_only ? undefined : localStateTopic,
     unforwardedTopic: settings.notify ? settings.notify_topic : undefined,
     maximumQoS,
     sendsRetained: settings.retain ?? true,
@@ -237,9 +246,10 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const { clock, prng, logger, broker, clusterId, isOwner } = deps;
   const { url: urls } = settings;
   const options = optionsOf(name, settings, clusterId);
-  const { stateTopic } = options;
+  const { localStateTopic } = options;
   const diagnosis = new DisconnectDiagnosis(clock, { isStateRetained: options.sendsRetained });
-  const retained: RetainedHistory = { record: undefined, failures: 0 };
+  const retained: RetainedHistory = { record: undefined, attempts: new RetainedAttempts() };
+  const qos0 = new QoS0Budget();
   let history = { ...newHistory(), retained };
   const refused = new RateLimitedLog(clock, logger, { level: 'warn' });
   const onRejected = (topic: string, why: string) =>
@@ -263,9 +273,14 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     prng: prng.fork(name),
     isOwner: () => isOwner(name),
     resend,
+    shortfall: () => ({
+      waitingQos0Messages: urls.every(isBrokerUrl) ? qos0.waiting : undefined,
+      droppedQos0Messages: qos0.dropped + (broker.admin.bridges.droppedFor?.(clientIdOf(name))?.messages ?? 0),
+      skippedRetainedTopics: retained.attempts.skipped,
+    }),
     onConnectionState:
-      stateTopic !== undefined && urls.every(isBrokerUrl)
-        ? (state) => publishLocalState(stateTopic, state, deps)
+      localStateTopic !== undefined && urls.every(isBrokerUrl)
+        ? (state) => publishLocalState(localStateTopic, state, deps)
         : undefined,
     hasStreamChanged: () => hasStreamChanged(name, deps),
     isOutdated: async () =>
@@ -294,7 +309,11 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         isDraining,
       };
       if (urls.every(isBrokerUrl))
-        return await MqttSession.open(reading, { ...session, onWarning, diagnosis, dial: deps.dial ?? dial }, signal);
+        return await MqttSession.open(
+          reading,
+          { ...session, onWarning, diagnosis, qos0, dial: deps.dial ?? dial },
+          signal,
+        );
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
       return await SinkSession.open(reading, { ...session, sink }, signal);
     },

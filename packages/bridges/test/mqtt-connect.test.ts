@@ -1,3 +1,4 @@
+import { duplexPair } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { PRESETS } from '../src/contract/cloud-broker-limits.js';
@@ -117,7 +118,14 @@ it.each<[number, Partial<BridgeSettings>, boolean]>([
 
 it.each<Partial<BridgeSettings>>([
   { server_name: 'a' },
-  ...[{ clean_session: true }, { max_qos: 0 }, { retain: false }, { notify_topic: 'a' }].map((one) => ({
+  ...[
+    { clean_session: true },
+    { max_qos: 0 },
+    { retain: false },
+    { notify_topic: 'a' },
+    { notify_local_only: true },
+    { protocol_version: '5' as const },
+  ].map((one) => ({
     url: ['https://erp.example'],
     ...one,
   })),
@@ -133,4 +141,22 @@ it.each([
   ...['kafka://ann:?cret@host', 'https://ann:12#cret@host', 'mqtts://ann:cret@host'],
 ])('rejects the password in %s without printing it', (url) => {
   expect(() => isBrokerUrl(url)).toThrow(/^(?!.*cret).*contains a password/);
+});
+
+it.each([
+  ['3.1.1', [4], 'connected'],
+  ['5', [5], 'held'],
+] as const)('protocol_version = "%s" tries no other version', async (version, levels, state) => {
+  await using two = await TwoBrokers.start();
+  const other = new ScriptedBroker();
+  other.answer = (_, level) => (level === 4 ? 0 : 0x84);
+  await two.startBridge({ out: ['a'], protocol_version: version }, { dial: other.dial });
+  expect([other.levels, two.bridge.state.kind]).toEqual([levels, state]);
+});
+
+it('a CONNECT that times out names protocol_version', async () => {
+  await using two = await TwoBrokers.start();
+  await two.startBridge({ out: ['a'] }, { dial: async () => duplexPair()[0] });
+  await two.advance(30_000);
+  expect(two.logged).toEqual([expect.stringContaining('set protocol_version = "3.1.1"')]);
 });

@@ -242,6 +242,12 @@ describe('a check', () => {
     expect(service.accepted).toEqual([]);
   });
 
+  it('names its client id, whether it connects or not', async () => {
+    const service = new LimitedService(() => false);
+    expect((await check(service))[0]).toContain('client id edge-cloud-check');
+    await expect(check(service, { protocolVersion: '5' })).rejects.toThrow('client id edge-cloud-check');
+  });
+
   it('omits what the bridge does not use', async () => {
     const options = { stateTopic: undefined, maximumQoS: 0, sendsRetained: false, in: TopicRoutes.of(['b']) } as const;
     expect((await check(new LimitedService(qos1), options)).slice(1)).toEqual([

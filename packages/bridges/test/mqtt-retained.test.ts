@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { TestBroker } from '@robustmq/mqtt-broker/testing';
+import { LimitedService } from './limited-service.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
 const BOTH = { out: ['s/#'], in: ['s/#'] };
@@ -55,3 +56,63 @@ it('retained messages are resent only if the remote session was lost', async () 
   await two.advance(20_000);
   expect(texts(reader)).toEqual(['ON']);
 });
+
+it.each(['retry', 'restart'])('rejected topics are reported, block no others, and are sent after a %s', async (how) => {
+  await using two = await TwoBrokers.start();
+  const service = new LimitedService(({ topic }) => topic.includes(' '));
+  const start = () => two.startBridge({ out: ['s/#'] }, { dial: service.dial });
+  for (let n = 0; n < 100; n++) await retain(two.edge, n % 50 === 3 ? `s/hall ${n}` : `s/n${n}`, 'ON');
+  await start();
+  await two.advance(60_000);
+  expect([new Set(service.published).size, two.bridge.state.kind]).toEqual([98, 'connected']);
+  expect(two.bridge.shortfall?.skippedRetainedTopics.toSorted()).toEqual(['s/hall 3', 's/hall 53']);
+  expect(two.logged).toContainEqual(expect.stringContaining('skips the retained messages of s/hall'));
+  service.refuses = () => false;
+  if (how === 'retry') two.bridge.retryNow();
+  else await two.bridge.close().then(start);
+  await two.advance(10_000);
+  expect([new Set(service.published).size, two.bridge.shortfall?.skippedRetainedTopics]).toEqual([100, []]);
+});
+
+it('a bridge stays connected once it has found that all retained topics are rejected', async () => {
+  await using two = await TwoBrokers.start();
+  for (let n = 0; n < 100; n++) await retain(two.edge, `s/${n}`, 'ON');
+  const bridge = await two.startBridge({ out: ['s/#'] }, { dial: new LimitedService(() => true).dial });
+  await two.advance(120_000);
+  expect([bridge.state.kind, bridge.shortfall?.skippedRetainedTopics.length]).toEqual(['connected', 100]);
+});
+
+it.each(['ends', 'continues', 'is interrupted'])(
+  'retained state converges while an overload at QoS 0 %s',
+  async (how) => {
+    await using two = await TwoBrokers.start();
+    const bridge = await two.startBridge({ out: ['s/#'], preset: 'aws-iot' });
+    const payload = Buffer.alloc(64 * 1024);
+    const flood = async (count: number) => {
+      for (let n = 1; n <= count; n++) {
+        await two.edge.broker.publish({ topicName: 's/flood', payload });
+        if (n % 10 === 0) await two.idle();
+      }
+    };
+    await retain(two.edge, 's/gone', 'ON');
+    await two.advance(5_000);
+    await flood(350);
+    expect(bridge.shortfall).toMatchObject({ waitingQos0Messages: 250, droppedQos0Messages: 0 });
+    await retain(two.edge, 's/here', 'ON');
+    await retain(two.edge, 's/there', 'ON');
+    await flood(50);
+    expect(bridge.shortfall).toMatchObject({ waitingQos0Messages: 256, droppedQos0Messages: 46 });
+    if (how === 'is interrupted') {
+      await two.advance(2_500);
+      two.cut();
+    }
+    await retain(two.edge, 's/here', 'OFF');
+    await retain(two.edge, 's/gone', '');
+    for (let second = 0; second < 8; second++) {
+      await two.advance(1_000);
+      if (how === 'continues') await flood(110);
+    }
+    expect(statesAt(two.cloud)).toEqual(['OFF', 'ON', 'none']);
+    expect(bridge.shortfall?.waitingQos0Messages === 0).toBe(how !== 'continues');
+  },
+);

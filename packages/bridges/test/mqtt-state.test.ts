@@ -60,3 +60,14 @@ it('notify_topic has the state on both brokers, and routes that match it forward
   for (const { broker } of [two.edge, two.cloud])
     expect(String(broker.admin.topic('barn/link').retained?.payload)).toBe('1');
 });
+
+it('notify_local_only keeps the state and the will from the remote broker', async () => {
+  await using two = await TwoBrokers.start();
+  const readers = [await two.edge.connect(), await two.cloud.connect()];
+  for (const reader of readers) await reader.subscribe('link');
+  await two.startBridge({ out: ['#'], notify: true, notify_topic: 'link', notify_local_only: true });
+  await two.advance(10_000);
+  two.cut();
+  await two.idle();
+  expect(readers.map(texts)).toEqual([['0', '1', '0'], []]);
+});

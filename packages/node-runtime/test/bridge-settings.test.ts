@@ -95,3 +95,7 @@ describe('bridge settings', () => {
     expect(() => load({ toml })).toThrow(why);
   });
 });
+
+it('a bridge has no value for an unset setting that 0.10.0 does not know', () => {
+  expect(JSON.stringify(load({ toml: CLOUD }))).not.toMatch(/"(protocol_version|notify_local_only)"/);
+});

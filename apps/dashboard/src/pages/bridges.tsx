@@ -54,7 +54,13 @@ const NoBridge = (): JSX.Element => (
   </div>
 );
 
-function BridgeState({ bridge: { status, retryInMs = 0, lastError } }: { bridge: Bridge }): JSX.Element {
+function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
+  const { status, retryInMs = 0, lastError } = bridge;
+  const counts = [
+    ['Waiting at QoS 0', bridge.waitingQos0Messages],
+    ['Dropped at QoS 0', bridge.droppedQos0MessagesSinceStart],
+    ['Skipped retained topics', bridge.skippedRetainedTopicCount],
+  ] as const;
   const retry = `retrying in ${duration(retryInMs)}`;
   return (
     <div>
@@ -65,6 +71,14 @@ function BridgeState({ bridge: { status, retryInMs = 0, lastError } }: { bridge:
         <div class="dim">
           <bdi>{lastError}</bdi>
         </div>
+      )}
+      {counts.map(
+        ([label, count = 0]) =>
+          count > 0 && (
+            <div key={label} class="dim">
+              {label}: {formatInteger(count)}
+            </div>
+          ),
       )}
     </div>
   );

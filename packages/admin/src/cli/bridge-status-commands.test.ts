@@ -26,3 +26,17 @@ it('names bridges that no node runs, as on a partitioned node', () => {
   expect(allBridges({ answers: [] }, ['cloud'])).toHaveLength(1);
   expect(allBridges({ answers: [] }, [])).toEqual([]);
 });
+
+it('shows what a target lacks besides the queue', () => {
+  const shortfall = {
+    waitingQos0Messages: 5,
+    droppedQos0MessagesSinceStart: 7,
+    skippedRetainedTopicCount: 1,
+    skippedRetainedTopics: ['a b'],
+  };
+  const cloud = { name: 'cloud', state: 'connected', behindMs: 0, refused: 0, ...shortfall } as const;
+  const say = 'cloud  connected  lag 0 s  5 waiting at QoS 0  7 dropped at QoS 0  1 retained topic skipped: "a b"';
+  expect(allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [cloud] }] }, [])).toMatchObject([
+    { ...shortfall, say },
+  ]);
+});

@@ -27,6 +27,10 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   lastError: bridge.why,
   oldestQueuedMessageAgeMs: bridge.behindMs,
   rejectedMessagesSinceStart: bridge.refused,
+  waitingQos0Messages: bridge.waitingQos0Messages,
+  droppedQos0MessagesSinceStart: bridge.droppedQos0MessagesSinceStart,
+  skippedRetainedTopicCount: bridge.skippedRetainedTopicCount,
+  skippedRetainedTopics: bridge.skippedRetainedTopics,
 });
 
 export const toOrphanedQueue = (queue: ReturnType<typeof clusterOrphans>[number]): OrphanedBridgeQueue => ({

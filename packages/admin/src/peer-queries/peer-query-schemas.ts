@@ -21,6 +21,7 @@ import {
   TraceEntry,
   TraceOf,
 } from '../api-schemas/index.js';
+import { BRIDGE_SHORTFALL } from '../api-schemas/v2/bridges.js';
 import { BrokerConfig } from '../api-schemas/v2/config-revisions.js';
 import { INSPECTION_QUERIES } from './inspection-query-schemas.js';
 
@@ -172,7 +173,9 @@ export const QUERIES = {
   bridges: {
     input: z.object({}),
     answer: z.object({
-      bridges: z.array(BridgeRow.omit({ node: true }).extend({ acknowledgedMs: z.number().optional() })),
+      bridges: z.array(
+        BridgeRow.omit({ node: true }).extend({ acknowledgedMs: z.number().optional(), ...BRIDGE_SHORTFALL }),
+      ),
       orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
       problems: z.array(z.object({ name: z.string(), message: z.string() })).optional(),
     }),

@@ -25,3 +25,13 @@ export const newBridgeStats = (): BridgeStats => ({
   looped: 0,
   acknowledgedAtMs: undefined,
 });
+
+/** What the target lacks besides the queue, and the lag therefore does not show. */
+export interface BridgeShortfall {
+  /** QoS 0 messages that wait in the memory of an MQTT bridge. Undefined for other targets. */
+  readonly waitingQos0Messages: number | undefined;
+  /** QoS 0 messages that were dropped because the target was too slow, or that waited when the connection ended. */
+  readonly droppedQos0Messages: number;
+  /** The topics that the retained sync omits, because the connection closes when they are sent. */
+  readonly skippedRetainedTopics: readonly string[];
+}

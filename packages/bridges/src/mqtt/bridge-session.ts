@@ -31,7 +31,7 @@ export interface MqttSessionDeps extends Omit<MessageRelayDeps, 'onMisconfigured
   readonly onWarning: (warning: string) => void;
 }
 
-/** The session reconnects if messages are in flight and none is acknowledged for this long. */
+/** The session reconnects if messages are in flight and none is acknowledged for this long, plus their transfer. */
 const STALL_MS = 60_000;
 
 export class MqttSession {
@@ -39,10 +39,11 @@ export class MqttSession {
   readonly #deps: MqttSessionDeps;
   readonly #connections: ClientConnection[] = [];
   readonly #stop = new AbortController();
+  #remote: ClientConnection | undefined;
   #relay: MessageRelay | undefined;
   #subscriptions: RemoteSubscriptions | undefined;
   #sync: RetainedSync | undefined;
-  /** Events that arrive before both sides are subscribed, bounded by the in-flight windows. */
+  /** Events that arrive before both sides are subscribed, bounded by the in-flight windows and the QoS 0 budget. */
   #early: ((relay: MessageRelay) => void)[] = [];
   #closedBecause: BridgeError | undefined;
   /** Set once the state 1 has been published on the remote broker. */
@@ -95,7 +96,8 @@ export class MqttSession {
 
   /** Reconnects, because the remote broker may apply new permissions and limits only to a new connection. */
   retryNow(): void {
-    if (this.stalled !== undefined) this.close('the held messages are retried');
+    if (this.#sync?.retrySkipped()) this.close('the skipped retained topics are retried');
+    else if (this.stalled !== undefined) this.close('the held messages are retried');
     else if (this.refusal !== undefined) this.close('the rejected subscriptions are retried');
   }
 
@@ -129,7 +131,7 @@ export class MqttSession {
         ...this.#deps,
         events: {
           onPublish: (packet) => {
-            if (!isStray(queue, packet)) this.#withRelay((relay) => this.#send(relay, packet));
+            if (!isStray(queue, packet)) this.#send(packet);
           },
           onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onLocalAck(packetId, reasonCode)),
           onClosed: (why) => this.#end(why),
@@ -172,7 +174,7 @@ export class MqttSession {
     { connection: remote, connack }: RemoteConnection,
   ): Promise<void> {
     const { name, queue, isCleanSession } = this.#options;
-    const { clock, broker, records, history } = this.#deps;
+    const { clock, broker, records, history, qos0, diagnosis, onWarning } = this.#deps;
     const { signal } = this.#stop;
     if (queue.name !== name)
       history.retained.record = NOTHING_SYNCED; // an assigned queue has stale states
@@ -182,6 +184,9 @@ export class MqttSession {
         records,
         remote,
         signal,
+        qos0,
+        diagnosis,
+        onWarning,
         sessions: broker.admin.bridges,
         history: history.retained,
       };
@@ -192,7 +197,7 @@ export class MqttSession {
       );
       const fetchRemote = isCleanSession && this.#twoWay.length > 0 ? () => subscriptions.refresh() : undefined;
       await this.#sync.catchUp(relay, connack, fetchRemote);
-      void this.#sync.follow();
+      this.#sync.follow(relay).catch((error: unknown) => this.close(errorMessage(error)));
       if (fetchRemote !== undefined) return await subscriptions.endRemoved();
     }
     await subscriptions.refresh();
@@ -213,6 +218,9 @@ export class MqttSession {
       },
     });
     this.#add(remote.connection);
+    this.#remote = remote.connection;
+    // Started before the subscriptions, whose SUBACK may follow a long download.
+    remote.connection.keepAlive(remote.connack.properties?.serverKeepAlive ?? this.#options.keepAliveSeconds);
     if (stateTopic !== undefined) diagnosis.onUsed('will', stateTopic);
     return remote;
   }
@@ -223,14 +231,27 @@ export class MqttSession {
     if (why.code === 'TAKEN_OVER') this.#end(why);
     else {
       const { diagnosis } = this.#deps;
-      diagnosis.onDisconnect();
+      diagnosis.onDisconnect(this.#remote?.uploadBytes);
       this.#end(new BridgeError(why.code, diagnosis.explain(why.message)));
     }
   }
 
-  #send(relay: MessageRelay, packet: PublishPacket): void {
-    if (packet.retain) this.#sync?.record(packet, 'out');
-    relay.send(packet);
+  #send(packet: PublishPacket): void {
+    if (this.#closedBecause !== undefined) return;
+    if (this.#relay !== undefined) {
+      if (packet.retain) this.#sync?.record(packet, 'out');
+      this.#relay.send(packet);
+    } else {
+      const kept = this.#deps.qos0.admit(packet);
+      if (kept !== undefined) this.#sendLater(kept);
+    }
+  }
+
+  #sendLater(packet: PublishPacket): void {
+    this.#early.push(() => {
+      this.#deps.qos0.release(packet);
+      this.#send(packet);
+    });
   }
 
   #receive(relay: MessageRelay, packet: PublishPacket): void {
@@ -281,12 +302,11 @@ export class MqttSession {
 
   #start(relay: MessageRelay, remote: RemoteConnection): void {
     this.#relay = relay;
-    remote.connection.keepAlive(remote.connack.properties?.serverKeepAlive ?? this.#options.keepAliveSeconds);
     this.#publishConnected(remote);
     const early = this.#early;
     this.#early = [];
-    for (const work of early) work(relay);
-    this.#watch(relay);
+    for (const work of early) this.#withRelay(work);
+    this.#watch(relay, remote.connection);
   }
 
   #withRelay(work: (relay: MessageRelay) => void): void {
@@ -294,14 +314,18 @@ export class MqttSession {
     else if (this.#closedBecause === undefined) work(this.#relay);
   }
 
-  #watch(relay: MessageRelay): void {
+  #watch(relay: MessageRelay, remote: ClientConnection): void {
     const { oldest } = relay;
-    this.#deps.clock.setTimer(STALL_MS, () => {
+    const isAwaited = () => oldest !== undefined && relay.oldest === oldest;
+    const onDue = () => {
       if (this.#closedBecause !== undefined) return;
-      if (oldest === undefined || relay.oldest !== oldest) return this.#watch(relay);
-      const advice = this.#deps.diagnosis.supportsQoS1 ? '' : `; ${QOS_ADVICE}`;
-      this.close(`the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds${advice}`);
-    });
+      if (!isAwaited()) return this.#watch(relay, remote);
+      const why = `the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds`;
+      if (remote.uploadBytes !== undefined)
+        this.close(`${why} beyond the time allowed for ${remote.uploadBytes} bytes`);
+      else this.close(this.#deps.diagnosis.supportsQoS1 ? why : `${why}; ${QOS_ADVICE}`);
+    };
+    remote.setDeadline(STALL_MS, onDue, isAwaited);
   }
 
   #end(why: BridgeError): void {
@@ -309,6 +333,7 @@ export class MqttSession {
     this.#closedBecause = why;
     this.#stop.abort();
     this.#relay?.finish();
+    this.#deps.qos0.dropWaiting();
     this.#publishDisconnected?.();
     for (const connection of this.#connections) connection.close(why.message);
     this.#onEnd?.(why);

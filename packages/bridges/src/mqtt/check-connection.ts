@@ -33,9 +33,18 @@ const CLEANUP = { attempts: 3, pauseMs: 1500 } as const;
 export async function checkConnection(options: RemoteOptions & BridgeRoutes, deps: CheckDeps): Promise<string[]> {
   const urls = options.urls.map((url) => [maskUrl(url), url] as const);
   const own = { ...options, clientId: `${options.clientId}-check`, stateTopic: undefined };
-  const remote = await tryEachAddress(urls, (url) => openCleanSession({ ...own, urls: [url] }, deps));
+  const remote = await tryEachAddress(urls, (url) => openCleanSession({ ...own, urls: [url] }, deps)).catch(
+    (error: unknown) => {
+      if (!(error instanceof BridgeError)) throw error;
+      const advice =
+        error.code === 'REFUSED' ? ': a service that admits only registered ids may still accept the bridge' : '';
+      throw new BridgeError(error.code, `${error.message}. The check used the client id ${own.clientId}${advice}`, {
+        cause: error,
+      });
+    },
+  );
   try {
-    return [...(await findingsOf(remote, options)), ...untriedOf(remote, options)];
+    return [...(await findingsOf(remote, own)), ...untriedOf(remote, options)];
   } finally {
     remote.connection.close(COMPLETE);
   }
@@ -72,7 +81,9 @@ async function openCleanSession(options: RemoteOptions, deps: CheckDeps): Promis
 async function findingsOf(remote: RemoteConnection, options: RemoteOptions & BridgeRoutes): Promise<string[]> {
   const { connection, connack } = remote;
   const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
-  const found = [`connected to the remote broker with MQTT ${connection.version === 5 ? '5' : '3.1.1'}`];
+  const found = [
+    `connected to the remote broker with MQTT ${connection.version === 5 ? '5' : '3.1.1'} and the client id ${options.clientId}`,
+  ];
   if (maximumPacketSize !== undefined) found.push(`it accepts messages of up to ${maximumPacketSize} bytes`);
   if (receiveMaximum !== undefined && receiveMaximum < 100)
     found.push(
@@ -88,7 +99,10 @@ async function findingsOf(remote: RemoteConnection, options: RemoteOptions & Bri
       .subscribe([requestFor(topicFilter, 'none', options.maximumQoS)])
       .catch((error: unknown) => {
         const advice = `check that it allows this filter${options.maximumQoS > 0 ? `; ${QOS_ADVICE}` : ''}`;
-        throw new BridgeError('UNREACHED', `${errorMessage(error)}, at the subscription to ${topicFilter}: ${advice}`);
+        throw new BridgeError(
+          'UNREACHED',
+          `${errorMessage(error)}, at the subscription of ${options.clientId} to ${topicFilter}: ${advice}`,
+        );
       });
     const [code = ReasonCode.unspecifiedError] = reasonCodes;
     const isAllowed = code < ReasonCode.unspecifiedError;

@@ -1,4 +1,4 @@
-// Connects to a remote broker with MQTT 5, falling back to MQTT 3.1.1.
+// Connects to a remote broker with MQTT 5, falling back to MQTT 3.1.1, unless a version is configured.
 
 import {
   BRIDGE_PATH,
@@ -32,6 +32,8 @@ export interface RemoteOptions {
   readonly password: string | undefined;
   readonly tls: TlsOptions;
   readonly preset: Preset;
+  /** Default: negotiated. */
+  readonly protocolVersion?: '3.1.1' | '5' | undefined;
   /** Whether to use a clean session. */
   readonly isCleanSession?: boolean;
   readonly keepAliveSeconds: number;
@@ -101,18 +103,20 @@ export function connectRemote(options: RemoteOptions, deps: RemoteDeps): Promise
 }
 
 async function negotiate(url: string, options: RemoteOptions, deps: RemoteDeps): Promise<RemoteConnection> {
+  if (options.protocolVersion !== undefined)
+    return await connectWithAny(url, options.protocolVersion === '5' ? [MQTT_5] : MQTT_311, { options, deps });
   const first = await tryConnect(url, MQTT_5, { options, deps });
   if (isConnected(first)) return first;
   if (first !== 'unsupported') {
     // The connection closed without a CONNACK. The cause may be RabbitMQ 3, which lacks MQTT 5, or a network failure.
     // So check with MQTT 3.1.1 that the broker is reachable, and then try MQTT 5 again. MQTT 5 is worth the retry,
     // because MQTT 3.1.1 has neither properties nor negative acknowledgements.
-    const probe = await connectMqtt311(url, { options, deps: { ...deps, events: IGNORED } });
+    const probe = await connectWithAny(url, MQTT_311, { options, deps: { ...deps, events: IGNORED } });
     probe.connection.close('the remote broker is reachable');
     const second = await tryConnect(url, MQTT_5, { options, deps });
     if (isConnected(second)) return second;
   }
-  return await connectMqtt311(url, { options, deps });
+  return await connectWithAny(url, MQTT_311, { options, deps });
 }
 
 interface Attempt {
@@ -123,17 +127,26 @@ interface Attempt {
 const isConnected = (outcome: RemoteConnection | ConnectFailure): outcome is RemoteConnection =>
   outcome !== 'unsupported' && 'connack' in outcome;
 
-async function connectMqtt311(url: string, attempt: Attempt): Promise<RemoteConnection> {
+async function connectWithAny(
+  url: string,
+  variants: readonly ProtocolVariant[],
+  attempt: Attempt,
+): Promise<RemoteConnection> {
   let outcome: RemoteConnection | ConnectFailure = 'unsupported';
-  for (const variant of MQTT_311) {
+  for (const variant of variants) {
     outcome = await tryConnect(url, variant, attempt);
     if (isConnected(outcome)) return outcome;
   }
-  if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} supports neither MQTT 5 nor 3.1.1`);
+  const { protocolVersion } = attempt.options;
+  const configured = protocolVersion && `MQTT ${protocolVersion}, which protocol_version selects`;
+  if (outcome === 'unsupported') {
+    const why = configured ? `does not support ${configured}` : 'supports neither MQTT 5 nor 3.1.1';
+    throw new BridgeError('REFUSED', `${maskUrl(url)} ${why}`);
+  }
   const advice = 'if it is running, check the port, and whether it requires TLS (mqtts) or a client certificate';
   throw new BridgeError(
     'UNREACHED',
-    `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}${willAdvice(attempt.options, 4)}`,
+    `${outcome.message}, before CONNACK in ${configured ?? 'MQTT 5 and 3.1.1'}: ${advice}${willAdvice(attempt.options, protocolVersion === '5' ? 5 : 4)}`,
   );
 }
 
@@ -161,14 +174,20 @@ async function tryConnect(
   };
   const connection = createConnection(stream, variant.version, {
     clock: deps.clock,
+    toleratesSlowLink: true,
     events: { ...deps.events, onClosed },
   });
   let connack: ConnackPacket;
   try {
     connack = await connection.connect(connectPacket(options, variant));
   } catch (error) {
-    if (connection.hasTimedOut || !(error instanceof BridgeError)) throw error;
-    return error;
+    if (!(error instanceof BridgeError)) throw error;
+    if (!connection.hasTimedOut) return error;
+    const [tried, other] = variant.version === 5 ? ['5', '3.1.1'] : ['3.1.1', '5'];
+    throw new BridgeError(
+      'UNREACHED',
+      `${error.message} to a CONNECT with MQTT ${tried}: if the remote broker supports only MQTT ${other}, set protocol_version = "${other}"`,
+    );
   }
   const { reasonCode, properties } = connack;
   if (reasonCode === ReasonCode.success && clusterNamedIn(properties) === options.clusterId) {

@@ -30,6 +30,7 @@ export class DisconnectDiagnosis {
   #disconnects = 0;
   /** Whether the last connection used a feature besides the will and the state message, suspect or not. */
   #hasUsedOthers = false;
+  #uploadBytes: number | undefined;
 
   constructor(clock: Clock, { isStateRetained }: { readonly isStateRetained: boolean }) {
     this.#clock = clock;
@@ -69,13 +70,19 @@ export class DisconnectDiagnosis {
     this.#supportsRetain ||= retain;
   }
 
-  /** Records the loss of the connection to the remote broker. */
-  onDisconnect(): void {
+  /** Records that the remote broker has read the retained messages that were sent at QoS 0. */
+  onRetainedConfirmed(): void {
+    this.#supportsRetain ||= this.#uses.has('retain');
+  }
+
+  /** Records the loss of the connection to the remote broker, and the size of a large message that it interrupted. */
+  onDisconnect(uploadBytes?: number): void {
+    this.#uploadBytes = uploadBytes;
     const sinceMs = this.#clock.now() - REJECTION_MS_MAX;
     const suspects = new Map<Feature, string>();
     for (const [feature, { topic, atMs }] of this.#uses) if (atMs > sinceMs) suspects.set(feature, topic);
     this.#hasUsedOthers = [...this.#uses.keys()].some((feature) => feature !== 'state' && feature !== 'will');
-    if (this.#hasAcknowledged) suspects.delete('qos');
+    if (this.#hasAcknowledged || uploadBytes !== undefined) suspects.delete('qos');
     const isStateAccepted = this.#uses.has('state') && !suspects.has('state');
     if (this.#supportsRetain || (isStateAccepted && this.#isStateRetained)) suspects.delete('retain');
     const common = new Map([...suspects].filter(([feature]) => this.#suspects.has(feature)));
@@ -85,8 +92,13 @@ export class DisconnectDiagnosis {
 
   /** Appends the likely cause and its remedy to the reason for a disconnect, if a cause is known. */
   explain(why: string): string {
-    if (this.#disconnects < DISCONNECTS_MIN) return why;
-    return `${why}; the likely cause is ${this.#causes().join('. Otherwise, it is ')}`;
+    // A PINGREQ cannot overtake a message, and some brokers count only whole packets as activity.
+    const reason =
+      this.#uploadBytes === undefined
+        ? why
+        : `${why}, during the upload of a message of ${this.#uploadBytes} bytes: set keep_alive to more than the link needs for it, and check that the remote broker allows its topic and size`;
+    if (this.#disconnects < DISCONNECTS_MIN) return reason;
+    return `${reason}; the likely cause is ${this.#causes().join('. Otherwise, it is ')}`;
   }
 
   #causes(): string[] {
@@ -118,6 +130,6 @@ export class DisconnectDiagnosis {
   }
 
   #qosAdvice(): string {
-    return this.#supportsQoS1 ? '' : `; ${QOS_ADVICE}`;
+    return this.#supportsQoS1 || this.#uploadBytes !== undefined ? '' : `; ${QOS_ADVICE}`;
   }
 }

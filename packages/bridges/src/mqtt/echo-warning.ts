@@ -21,6 +21,6 @@ export function echoWarning(routes: BridgeRoutes, { connection, hasBridgeFlag }:
   if (isMqtt5) return `${echo}, because it is shared: set path = true`;
   const cause = hasBridgeFlag
     ? 'if the remote broker ignores the bridge flag of MQTT 3.1.1'
-    : 'because the remote broker supports neither MQTT 5 nor the bridge flag';
+    : 'because the connection has neither MQTT 5 nor the bridge flag';
   return `${echo}, ${cause}: use different remote topics in "out" and "in"`;
 }

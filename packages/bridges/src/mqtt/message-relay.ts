@@ -29,6 +29,7 @@ import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/re
 import type { WasRouted } from '../queue/replaced-routes.js';
 import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
 import type { PoisonDetector } from './poison-messages.js';
+import type { QoS0Budget } from './qos0-budget.js';
 import { UnconfirmedMessages } from './unconfirmed-messages.js';
 import {
   hasPassed,
@@ -86,6 +87,7 @@ export interface MessageRelayDeps {
   /** State that persists across reconnects. */
   readonly history: RelayHistory;
   readonly diagnosis: DisconnectDiagnosis;
+  readonly qos0: QoS0Budget;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
@@ -124,6 +126,7 @@ const ERRORS: ReadonlySet<ReasonCode> = new Set([ReasonCode.unspecifiedError, Re
 interface Outbound {
   readonly packet: PublishPacket;
   readonly sequence: number;
+  readonly source: 'queue' | 'sync';
   /** Whether the remote broker has accepted a later retained message on the topic. */
   isSuperseded?: boolean;
   /** Whether the message had the retain flag when it was last sent. */
@@ -148,6 +151,8 @@ export class MessageRelay {
   #sequence = 0;
   /** Messages that wait for a rate or window limit, or for poison message detection. */
   readonly #blocked: Outbound[] = [];
+  /** The number of those that belong to the retained sync. */
+  #blockedOfSync = 0;
   /** The number of messages sent in the current second, if the preset has a rate limit. */
   #inSecond = 0;
   /** Messages that are skipped because they caused earlier disconnects. */
@@ -228,7 +233,7 @@ export class MessageRelay {
   }
 
   /** Handles a message from the local broker. */
-  send(packet: PublishPacket): void {
+  send(packet: PublishPacket, source: Outbound['source'] = 'queue'): void {
     const { out, unforwardedTopic } = this.#options;
     const { stats } = this.#deps;
     const routed = out.find(packet.topicName);
@@ -238,10 +243,26 @@ export class MessageRelay {
       stats.looped++;
       this.#done(packet);
     } else if (!this.#dropIfTooOld(packet)) {
-      const item = { packet, topicName: routed.topic, sequence: this.#sequence++ };
+      const item = { packet, topicName: routed.topic, sequence: this.#sequence++, source };
       if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(item);
-      else this.#blocked.push(item);
+      else this.#block(item);
     }
+  }
+
+  #block(item: Outbound): void {
+    const { qos0 } = this.#deps;
+    if (item.source === 'sync') {
+      this.#blockedOfSync++;
+      qos0.add(item.packet);
+    }
+    const packet = item.source === 'sync' ? item.packet : qos0.admit(item.packet);
+    if (packet !== undefined) this.#blocked.push({ ...item, packet });
+  }
+
+  /** Returns a test of whether the QoS 0 messages that wait now have been sent. */
+  mark(): () => boolean {
+    const end = this.#sequence;
+    return () => !this.#blocked.some(({ packet, sequence }) => sequence < end && packet.qos === 0);
   }
 
   #dropIfTooOld(packet: PublishPacket): boolean {
@@ -267,15 +288,15 @@ export class MessageRelay {
     }
   }
 
-  /** Whether another message would be sent immediately. */
+  /** Whether the retained sync may add a message. It gets half of the waiting ones, so that neither side starves. */
   get hasCapacity(): boolean {
-    return this.#blocked.length === 0 && !this.#remote.isFull;
+    return 2 * this.#blockedOfSync <= this.#blocked.length && !this.#remote.isFull;
   }
 
   /** Sends a retained message that the remote broker has missed. It has no local packet id, so it is sent at QoS 0. */
   sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState): void {
     const packet = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
-    this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet);
+    this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet, 'sync');
   }
 
   /** Whether the message has already passed through this cluster or the remote cluster. */
@@ -309,7 +330,10 @@ export class MessageRelay {
 
   #sendBlocked(): void {
     for (let [next] = this.#blocked; next !== undefined && this.#mayForward(next.packet); [next] = this.#blocked) {
+      if (!this.#remote.isOpen) return;
       this.#blocked.shift();
+      this.#deps.qos0.release(next.packet);
+      if (next.source === 'sync') this.#blockedOfSync--;
       this.#forward(next);
     }
   }

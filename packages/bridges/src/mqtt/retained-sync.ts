@@ -1,5 +1,5 @@
 // Sends the retained messages that the remote broker has missed. It misses QoS 0 messages while it is offline, because
-// they are not queued.
+// they are not queued, and those that are dropped because it is too slow.
 //
 //   - The sync sends the changes since the last confirmed sync. If the remote session was lost or a filter is new, it
 //     sends everything.
@@ -16,13 +16,15 @@ import { nextTurn, pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
 import type { QueueRecords, RetainedRecord } from '../contract/queue-metadata-records.js';
 import { clientIdOf } from '../queue/local-session.js';
+import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
+import type { QoS0Budget } from './qos0-budget.js';
+import { BATCH_SIZES, type RetainedAttempts } from './retained-attempts.js';
 
 /** State that persists across reconnects. */
 export interface RetainedHistory {
   /** The in-memory record, which is usually newer than the stored one. */
   record: RetainedRecord | undefined;
-  /** The number of consecutive connections that closed before a sync was confirmed. */
-  failures: number;
+  readonly attempts: RetainedAttempts;
 }
 
 export interface RetainedSyncDeps {
@@ -32,12 +34,17 @@ export interface RetainedSyncDeps {
   readonly history: RetainedHistory;
   readonly remote: ClientConnection;
   readonly signal: AbortSignal;
+  readonly qos0: QoS0Budget;
+  readonly diagnosis: DisconnectDiagnosis;
+  readonly onWarning: (warning: string) => void;
 }
 
 /** The destination of the retained messages. */
 export interface RetainedSink {
   readonly hasCapacity: boolean;
   sendRetained(state: RetainedState): void;
+  /** Returns a test of whether the messages that wait now have been sent. */
+  mark(): () => boolean;
 }
 
 export const NOTHING_SYNCED: RetainedRecord = { syncedMs: 0, filters: [] };
@@ -51,8 +58,10 @@ const FETCH_MS_MAX = 60_000;
 const STORE_MS = 60_000;
 /** The maximum number of backlog topics that are tracked. For further topics, a retained message may be sent twice. */
 const SENT_MAX = 100_000;
-/** The sync is skipped after this many failures, so that a poison message cannot block the bridge. */
-const FAILURES_MAX = 3;
+/** The corresponding time to ARRIVED_MS for a dropped message, because the node may be overloaded. */
+const DROPPED_MS = 5000;
+const BATCH_BYTES = 4 * 1024 * 1024;
+const LOGGED_TOPICS_MAX = 3;
 
 const digestOf = ({ payload }: Pick<PublishPacket, 'payload'>): string => hash('sha1', payload, 'base64');
 
@@ -68,18 +77,45 @@ export class RetainedSync {
   #sent: Map<string, string> | undefined = new Map();
   #hasRelayed = false;
   #received = 0;
+  readonly #connectedMs: number;
+  /** The number of dropped retained messages that a sync has made up for. */
+  #syncedDrops: number;
 
   constructor(name: string, filters: readonly string[], deps: RetainedSyncDeps) {
     this.#name = name;
     this.#filters = filters;
     this.#deps = deps;
+    this.#connectedMs = deps.clock.wallTime();
+    this.#syncedDrops = this.#drops;
+  }
+
+  /** The number of retained messages that the bridge or the local broker has dropped. */
+  get #drops(): number {
+    const { qos0, sessions } = this.#deps;
+    return qos0.droppedRetained + (sessions.droppedFor?.(clientIdOf(this.#name))?.retained ?? 0);
+  }
+
+  /** Makes the next connection send the skipped topics. Returns whether there are any. */
+  retrySkipped(): boolean {
+    const { history } = this.#deps;
+    if (history.attempts.skipped.length === 0) return false;
+    history.record &&= this.#beforeSkipped(history.record);
+    history.attempts.reset();
+    return true;
+  }
+
+  #beforeSkipped({ syncedMs, filters }: RetainedRecord): RetainedRecord {
+    return { syncedMs: Math.min(syncedMs, this.#deps.history.attempts.skippedFromMs - 1), filters };
   }
 
   /** Records a retained message that is relayed in either direction. */
   record(packet: PublishPacket, direction: 'out' | 'in'): void {
     this.#hasRelayed = true;
     if (direction === 'in') this.#received++;
-    else this.#onSent(packet);
+    else {
+      this.#deps.history.attempts.onChanged(packet.topicName);
+      this.#onSent(packet);
+    }
   }
 
   #onSent(packet: Pick<PublishPacket, 'topicName' | 'payload'>): void {
@@ -92,18 +128,18 @@ export class RetainedSync {
     { sessionPresent }: { readonly sessionPresent: boolean },
     fetchRemote?: () => Promise<void>,
   ): Promise<void> {
-    const { clock, sessions, records, history, signal } = this.#deps;
+    const { clock, records, history, signal } = this.#deps;
     if (!sessionPresent && fetchRemote === undefined) history.record = NOTHING_SYNCED;
-    const connectedMs = clock.wallTime();
-    const isBacklog = (queuedMs = connectedMs) => rebased(clock, queuedMs) < rebased(clock, connectedMs);
-    do await pause(clock, POLL_MS, signal);
-    while (!signal.aborted && isBacklog(await sessions.oldestQueuedMs(clientIdOf(this.#name))));
+    if (!sessionPresent) history.attempts.onSessionLost();
+    await this.#backlogSent();
     if (signal.aborted) return;
     const stored = await records.getRetained(this.#name);
     // Another node may have owned the bridge in the meantime.
     const known = history.record === undefined || isNewer(stored, history.record) ? stored : history.record;
     const startMs = clock.wallTime();
     const synced = { syncedMs: startMs - ARRIVED_MS, filters: this.#filters };
+    if (this.#drops > this.#syncedDrops) this.#sent?.clear(); // it may list a dropped value
+    this.#syncedDrops = this.#drops;
     await this.#sendConfirmed(sink, known);
     if (fetchRemote !== undefined && !signal.aborted) {
       history.record = synced;
@@ -112,26 +148,53 @@ export class RetainedSync {
       if (!signal.aborted) await this.#sendConfirmed(sink, undefined);
     }
     if (signal.aborted) return;
-    history.failures = 0;
-    history.record = synced;
     this.#sent = undefined;
+    await this.#complete(synced);
+  }
+
+  async #backlogSent(): Promise<void> {
+    const { clock, sessions, signal } = this.#deps;
+    const startMs = clock.wallTime();
+    const isBacklog = (queuedMs = startMs) => rebased(clock, queuedMs) < rebased(clock, startMs);
+    do await pause(clock, POLL_MS, signal);
+    while (!signal.aborted && isBacklog(await sessions.oldestQueuedMs(clientIdOf(this.#name))));
+  }
+
+  async #complete(synced: RetainedRecord): Promise<void> {
+    const { history, onWarning } = this.#deps;
+    history.record = synced;
+    history.attempts.onComplete();
+    const { skipped } = history.attempts;
+    const more = skipped.length > LOGGED_TOPICS_MAX ? ` and ${skipped.length - LOGGED_TOPICS_MAX} more` : '';
+    if (skipped.length > 0)
+      onWarning(
+        `it skips the retained messages of ${skipped.slice(0, LOGGED_TOPICS_MAX).join(', ')}${more}, because the connection closes when they are sent: exclude them in "out", or correct the remote broker and run \`bridges retry\``,
+      );
     await this.#store();
   }
 
-  /** Advances the sync time until the connection closes. Must be called after catchUp(). */
-  async follow(): Promise<void> {
-    const { clock, history, signal } = this.#deps;
+  /**
+   * Advances the sync time, and makes up for dropped messages, until the connection closes. Must be called after
+   * catchUp(). Errors: StorageError.
+   */
+  async follow(sink: RetainedSink): Promise<void> {
+    const { clock, history, remote, signal } = this.#deps;
     let storedMs = clock.now();
     let isStored = true;
     while (!signal.aborted) {
       await pause(clock, POLL_MS, signal);
-      const syncedMs = clock.wallTime() - ARRIVED_MS;
-      if (this.#hasRelayed) {
-        this.#hasRelayed = false;
-        isStored = false;
-        await this.#confirmed();
+      if (this.#drops > this.#syncedDrops) await this.#sendDropped(sink);
+      // While the link is full, messages wait in the local broker for longer than ARRIVED_MS.
+      else if (!remote.isFull) {
+        const syncedMs = clock.wallTime() - ARRIVED_MS;
+        if (this.#hasRelayed) {
+          this.#hasRelayed = false;
+          isStored = false;
+          await this.#until(sink.mark());
+          await this.#confirmed();
+        }
+        if (!signal.aborted) history.record = { syncedMs, filters: this.#filters };
       }
-      if (!signal.aborted) history.record = { syncedMs, filters: this.#filters };
       if (isStored || (!signal.aborted && clock.now() - storedMs < STORE_MS)) continue;
       storedMs = clock.now();
       isStored = true;
@@ -139,12 +202,62 @@ export class RetainedSync {
     }
   }
 
+  async #sendDropped(sink: RetainedSink): Promise<void> {
+    const { clock, history, signal } = this.#deps;
+    this.#syncedDrops = this.#drops;
+    const synced = { syncedMs: clock.wallTime() - ARRIVED_MS, filters: this.#filters };
+    history.record &&= { ...history.record, syncedMs: Math.max(0, history.record.syncedMs - DROPPED_MS) };
+    await this.#backlogSent();
+    await this.#sendConfirmed(sink, history.record);
+    if (!signal.aborted) await this.#complete(synced);
+  }
+
   async #sendConfirmed(sink: RetainedSink, known: RetainedRecord | undefined): Promise<void> {
     const { history, signal } = this.#deps;
-    if (history.failures >= FAILURES_MAX || (await this.#sendAll(sink, known)) === 0) return;
-    history.failures++;
+    for (const [stage, size] of BATCH_SIZES.entries()) {
+      if (!history.attempts.hasStage(stage)) continue;
+      const states = this.#missed(known, stage);
+      for (let hasMore = true; hasMore && !signal.aborted; )
+        hasMore = await this.#sendBatch(sink, states, { stage, size });
+    }
+    await this.#until(sink.mark()); // values of the backlog count as sent, but may wait for a rate limit
+  }
+
+  /** Returns whether the batch had any message. */
+  async #sendBatch(
+    sink: RetainedSink,
+    states: Iterator<RetainedState | undefined>,
+    { stage, size }: { readonly stage: number; readonly size: number },
+  ): Promise<boolean> {
+    const { clock, history, diagnosis, signal } = this.#deps;
+    const batch: RetainedState[] = [];
+    let isFirstSent: (() => boolean) | undefined;
+    for (let bytes = 0; batch.length < size && bytes < BATCH_BYTES; ) {
+      if (!sink.hasCapacity) await this.#until(() => sink.hasCapacity);
+      const next = states.next(); // after the wait, so that the value is current
+      if (next.done || signal.aborted) break;
+      if (next.value === undefined) await nextTurn(clock);
+      else {
+        sink.sendRetained(next.value);
+        isFirstSent ??= sink.mark();
+        this.#onSent(next.value);
+        batch.push(next.value);
+        bytes += next.value.payload.length;
+      }
+    }
+    if (isFirstSent === undefined) return false;
+    await this.#until(sink.mark());
     await this.#confirmed();
-    if (!signal.aborted) history.failures--;
+    if (!signal.aborted) {
+      history.attempts.onConfirmed(batch, stage);
+      diagnosis.onRetainedConfirmed();
+    } else if (isFirstSent()) history.attempts.onFailed(batch, stage);
+    return true;
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    const { clock, signal } = this.#deps;
+    while (!signal.aborted && !condition()) await pause(clock, BACKPRESSURE_POLL_MS, signal);
   }
 
   async #fetched(): Promise<void> {
@@ -157,29 +270,20 @@ export class RetainedSync {
     }
   }
 
-  /** Returns the number of messages sent. */
-  async #sendAll(sink: RetainedSink, known: RetainedRecord | undefined): Promise<number> {
-    const { clock, sessions, signal } = this.#deps;
-    let count = 0;
+  /** Yields undefined when the caller should yield to the event loop. */
+  *#missed(known: RetainedRecord | undefined, stage: number): Generator<RetainedState | undefined> {
+    const { clock, sessions, history } = this.#deps;
     for (const filter of this.#filters) {
       const sinceMs = known?.filters.includes(filter) ? lowestSince(clock, known.syncedMs) : 0;
-      for (const state of sessions.retainedSince(filter, sinceMs)) {
-        if (state === undefined) await nextTurn(clock);
-        else if (this.#isMissed(state, sinceMs)) {
-          sink.sendRetained(state);
-          this.#onSent(state);
-          count++;
-        }
-        while (!signal.aborted && !sink.hasCapacity) await pause(clock, BACKPRESSURE_POLL_MS, signal);
-        if (signal.aborted) return count;
-      }
+      for (const state of sessions.retainedSince(filter, sinceMs))
+        if (state === undefined || (this.#isMissed(state, sinceMs) && history.attempts.take(state, stage))) yield state;
     }
-    return count;
   }
 
   #isMissed(state: RetainedState, sinceMs: number): boolean {
     if (state.publisherId === clientIdOf(this.#name)) return false; // it came from the remote broker
-    if (sinceMs === 0 && state.payload.length === 0) return false; // a full sync needs no deletions
+    // A full sync needs no deletions, except of values that this connection may have sent.
+    if (sinceMs === 0 && state.payload.length === 0 && state.publishedAtMs <= this.#connectedMs) return false;
     return this.#sent?.get(state.topicName) !== digestOf(state);
   }
 
@@ -196,10 +300,14 @@ export class RetainedSync {
     });
   }
 
-  /** Failures are ignored, because a stale record only causes duplicates after a restart. */
+  /**
+   * The stored record ends before the skipped values, so that a restart tries them again. Failures are ignored, because
+   * a stale record only causes duplicates after a restart.
+   */
   async #store(): Promise<void> {
     const { records, history } = this.#deps;
-    if (history.record !== undefined) await records.putRetained(this.#name, history.record).catch(() => {});
+    if (history.record !== undefined)
+      await records.putRetained(this.#name, this.#beforeSkipped(history.record)).catch(() => {});
   }
 }
 

@@ -78,7 +78,7 @@ export class UnconfirmedMessages {
     this.#timer = undefined;
     if (count === 0) return;
     this.#timer = clock.setTimer(PING_INTERVAL_MS, () => this.#ping());
-    this.#timeouts.push(clock.setTimer(PINGRESP_MS_MAX, () => this.#onTimeout()));
+    this.#timeouts.push(remote.setDeadline(PINGRESP_MS_MAX, () => this.#onTimeout()));
     remote.ping(() => {
       this.#timeouts.shift()?.cancel();
       this.#acknowledgeOldest(count);

@@ -3,6 +3,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
 import type { RecordCounter } from '../log/record-counter.js';
 import { StoredMessage } from '../log/stored-message.js';
@@ -24,6 +25,7 @@ export interface BridgeSessionQueriesDeps {
   readonly knownEndOf: (shard: number) => number;
   readonly counter: RecordCounter;
   readonly discards: DiscardRecorder;
+  readonly stats: DeliveryStats;
 }
 
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
@@ -48,6 +50,10 @@ export class BridgeSessionQueries implements BridgeSessions {
 
   shardOf(filter: string): number | undefined {
     return this.#deps.streams.coveringThroughout(filter)?.shard;
+  }
+
+  droppedFor(clientId: string): { readonly messages: number; readonly retained: number } | undefined {
+    return this.#deps.stats.droppedForBridges.get(clientId);
   }
 
   onDiscarded(queue: string, why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number): void {

@@ -192,6 +192,7 @@ export class EngineQueries {
       knownEndOf,
       counter,
       discards: deps.discards,
+      stats: deps.stats,
     });
     this.streams = new StreamQueries(deps.log);
     this.#clients = new ClientStatusQueries({

@@ -32,6 +32,7 @@ import {
 } from '../protocol/packets.js';
 import { frameOfPacket } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import { LinkProgress } from './link-progress.js';
 import { WriteBuffer } from './write-buffer.js';
 
 export interface ConnectionEvents<Failure> {
@@ -64,6 +65,8 @@ export interface ConnectionDeps<Failure> {
   readonly toError: (why: string, reasonCode?: ReasonCode) => Failure;
   /** The name of the broker in error messages. Default: `the remote broker`. */
   readonly peer?: string;
+  /** Whether the keep alive and other deadlines wait for the messages in flight. Default: false. */
+  readonly toleratesSlowLink?: boolean;
 }
 
 export class ClientConnection<Failure extends Error> implements ClientPacketHandler {
@@ -89,6 +92,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   #hasReceived = true;
   /** One callback per outstanding PINGREQ, oldest first. */
   readonly #pings: (() => void)[] = [];
+  readonly #progress: LinkProgress | undefined;
+  #bytesRead = 0;
   /** Whether a request has timed out. */
   hasTimedOut = false;
   /** The Maximum Packet Size from the broker's CONNACK. */
@@ -96,7 +101,11 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** Called when the stream has drained. */
   onDrain: (() => void) | undefined;
 
-  constructor(stream: Duplex, version: ProtocolVersion, deps: ConnectionDeps<Failure>) {
+  constructor(
+    stream: Duplex & { readonly bytesRead?: number },
+    version: ProtocolVersion,
+    deps: ConnectionDeps<Failure>,
+  ) {
     const { clock, events, toError, peer = 'the remote broker' } = deps;
     const closedByPeer = `${peer} closed the connection`;
     this.#peer = peer;
@@ -106,6 +115,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     this.#events = events;
     this.#toError = toError;
     this.#decoder = new ClientFrameDecoder(this, version);
+    if (deps.toleratesSlowLink) this.#progress = new LinkProgress(clock, () => stream.bytesRead ?? this.#bytesRead);
     stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
     stream.on('drain', () => this.onDrain?.());
     stream.on('error', (error: NodeJS.ErrnoException) =>
@@ -127,6 +137,11 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** Whether the stream signals backpressure. */
   get isFull(): boolean {
     return this.#stream.writableNeedDrain;
+  }
+
+  /** The size of the oldest large message that the broker may not have read. Requires `toleratesSlowLink`. */
+  get uploadBytes(): number | undefined {
+    return this.#progress?.uploadBytes;
   }
 
   connect(packet: ConnectPacket): Promise<ConnackPacket> {
@@ -163,6 +178,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     const frame = frameOfPacket(packet, this.version);
     if (frame.bytes > bytesMax) return 'too large';
     this.#writeBuffer.addPublish(frame, packet);
+    // At QoS 0, only a PINGRESP shows that an upload has ended.
+    if (this.#progress?.onPublish(packet.packetId, frame.bytes) && packet.qos === 0) this.ping(() => {});
     this.#flushSoon();
     return 'written';
   }
@@ -183,8 +200,9 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** Sends PINGREQ periodically, and closes the connection if nothing is received for 1.5 keep-alive intervals. */
   keepAlive(seconds: number): void {
     if (seconds === 0 || !this.isOpen) return;
+    const isBusy = this.#progress?.observe(seconds * 1500);
     const check = (): void => {
-      if (!this.#hasReceived) {
+      if (!this.#hasReceived && !isBusy?.()) {
         this.close(`nothing was received for ${seconds} seconds`);
         return;
       }
@@ -201,7 +219,32 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** Calls back when the broker has read everything written so far. Never calls back if the connection closes first. */
   ping(onResponse: () => void): void {
     this.#pings.push(onResponse);
+    this.#progress?.onPingreq();
     this.#write(PINGREQ);
+  }
+
+  /**
+   * Sets the timeout for a response to something already written. While it `isAwaited` and the link is busy, the timeout
+   * is repeated. That ends with a PINGRESP, which shows that the link is not what delays the response.
+   */
+  setDeadline(ms: number, onDue: () => void, isAwaited: () => boolean = () => true): Timer {
+    let probe: 'none' | 'sent' | 'answered' = 'none';
+    let timer: Timer;
+    const start = (): void => {
+      const isBusy = probe === 'answered' ? undefined : this.#progress?.observe(ms);
+      timer = this.#clock.setTimer(ms, () => {
+        if (!this.isOpen || !isAwaited() || !isBusy?.()) return onDue();
+        if (probe === 'none') {
+          probe = 'sent';
+          this.ping(() => {
+            probe = 'answered';
+          });
+        }
+        start();
+      });
+    };
+    start();
+    return { cancel: () => timer.cancel() };
   }
 
   pause(): void {
@@ -246,7 +289,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
         reject(this.#closedBecause);
         return;
       }
-      const timeout = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => {
+      const timeout = this.setDeadline(REQUEST_TIMEOUT_MS, () => {
         this.hasTimedOut = true;
         this.close(`no response within ${REQUEST_TIMEOUT_MS / 1000} seconds`);
       });
@@ -294,6 +337,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   #onBytes(chunk: Buffer): void {
     if (!this.isOpen) return;
     this.#hasReceived = true;
+    this.#bytesRead += chunk.length;
     if (this.version === 5 && chunk.equals(NO_MQTT_5)) {
       this.#onResponse({ sessionPresent: false, reasonCode: ReasonCode.unsupportedProtocolVersion });
       return;
@@ -342,10 +386,12 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   }
 
   onPuback(packetId: number, reasonCode: ReasonCode, properties: Properties | undefined): void {
+    this.#progress?.onPuback(packetId);
     this.#events.onPuback(packetId, reasonCode, properties);
   }
 
   onPingresp(): void {
+    this.#progress?.onPingresp();
     this.#pings.shift()?.();
   }
 

@@ -31,8 +31,13 @@ export async function dialUrl(url: URL, { tls: given = {}, signal }: DialOptions
     ...(tls && withServerName(host, tls)),
   };
   const socket = new WebSocket(href, 'mqtt', options);
+  let transport: Socket | undefined;
+  socket.once('upgrade', (response) => {
+    transport = response.socket;
+  });
   await new Promise((resolve, reject) => socket.once('open', resolve).once('error', reject));
-  return createWebSocketStream(socket);
+  // The stream emits only whole WebSocket messages, which would hide the progress of a large one.
+  return Object.defineProperty(createWebSocketStream(socket), 'bytesRead', { get: () => transport?.bytesRead });
 }
 
 export async function dialSocket(

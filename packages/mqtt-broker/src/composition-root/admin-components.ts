@@ -118,6 +118,7 @@ export function createAdminComponents(
     silence,
     dispatcher,
     discards,
+    stats,
     log,
     deletions,
     shareGroups,

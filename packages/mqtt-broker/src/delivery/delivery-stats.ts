@@ -1,4 +1,5 @@
 import type { ClientIdentity } from '../access/authorizer.js';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
@@ -46,6 +47,8 @@ export class DeliveryStats {
     hook: 0,
     revoked: 0,
   };
+  /** The `congested` drops of each bridge by client id, and how many of them had the retain flag. */
+  readonly droppedForBridges = new Map<string, { readonly messages: number; readonly retained: number }>();
   /** Messages sent by replays, both historical and live. */
   replayed = 0;
   /** Acks that matched nothing in flight. */
@@ -92,8 +95,12 @@ export class DeliveryStats {
   /**
    * Counts a QoS 0 message dropped for a slow client. `limit` is undefined if no single limit is known to be the cause.
    */
-  onCongested(limit: BurstRefusal | undefined, message: DroppedMessage): void {
+  onCongested(limit: BurstRefusal | undefined, message: DroppedMessage, retain = false): void {
     this.drop('congested', message);
+    if (message.client !== undefined && isBridge(message.client)) {
+      const { messages = 0, retained = 0 } = this.droppedForBridges.get(message.client) ?? {};
+      this.droppedForBridges.set(message.client, { messages: messages + 1, retained: retained + Number(retain) });
+    }
     this.#limitReporter.report(limit ?? 'burst', () => ({ clientId: message.client, topic: message.topic }));
   }
 

@@ -151,11 +151,16 @@ function admitsBurst(port: SessionPort, message: OutgoingMessage): boolean {
 
 /** Sends a message at QoS 0. A congested port queues the message within its burst allowance, and otherwise drops it. */
 export function sendOrDrop(port: SessionPort, sending: Sending, stats: DeliveryStats): void {
-  if (!port.writeBuffer.acceptsVolatile(sending.message))
-    stats.onCongested('node_queue', { client: port.clientId, topic: sending.message.topicName });
-  else if (!port.congested || admitsBurst(port, sending.message)) sendPublish(port, sending, stats);
+  const { message } = sending;
+  if (!port.writeBuffer.acceptsVolatile(message))
+    stats.onCongested('node_queue', { client: port.clientId, topic: message.topicName }, message.retain);
+  else if (!port.congested || admitsBurst(port, message)) sendPublish(port, sending, stats);
   else if (!port.isLeaving)
-    stats.onCongested(port.writeBuffer.burstRefusal, { client: port.clientId, topic: sending.message.topicName });
+    stats.onCongested(
+      port.writeBuffer.burstRefusal,
+      { client: port.clientId, topic: message.topicName },
+      message.retain,
+    );
 }
 
 export function shapeFor(port: SessionPort, { message, terms }: Sending, qos: QoS): FrameShape {

@@ -69,6 +69,11 @@ const bridge = z.strictObject({
     description: 'The client id of the bridge on the remote broker.',
     defaultText: 'the cluster id, a hyphen and the bridge name',
   }),
+  protocol_version: setting(z.enum(['3.1.1', '5']).optional(), {
+    description:
+      'The MQTT version for the remote broker, as a string. Set "3.1.1" for one that does not answer MQTT 5.',
+    defaultText: 'MQTT 5, or 3.1.1 if the remote broker refuses it',
+  }),
   clean_session: setting(z.boolean().optional(), {
     description:
       'Whether to use a clean session on the remote broker, which then queues no inbound messages while the bridge is disconnected. Outbound messages are still queued.',
@@ -85,6 +90,11 @@ const bridge = z.strictObject({
   notify_topic: setting(topicName.optional(), {
     description: 'The topic of the connection state on both brokers. The routes do not forward it. Requires notify.',
     defaultText: '$SYS/broker/connection/<client id>/state',
+  }),
+  notify_local_only: setting(z.boolean().optional(), {
+    description:
+      'Whether the connection state is published only on the local broker. The bridge then has no will. Requires notify.',
+    defaultText: 'false',
   }),
   max_qos: setting(z.int().min(0).max(1).optional(), {
     description:

@@ -323,6 +323,8 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'bridges.NAME.alpn': onReload(),
   'bridges.NAME.notify': onReload(),
   'bridges.NAME.notify_topic': onReload(),
+  'bridges.NAME.notify_local_only': onReload(),
+  'bridges.NAME.protocol_version': onReload(),
   'bridges.NAME.retain': onReload(),
   'bridges.NAME.nodes': onReload(),
   'bridges.NAME.preset': onReload(),

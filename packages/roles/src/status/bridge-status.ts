@@ -16,7 +16,14 @@ export interface BridgeReport {
   readonly acknowledgedMs?: number | undefined;
   /** The number of messages that the target has rejected. */
   readonly refused: number;
+  /** This field and the following ones are missing in the reports of earlier releases. */
+  readonly waitingQos0Messages?: number | undefined;
+  readonly droppedQos0MessagesSinceStart?: number | undefined;
+  readonly skippedRetainedTopicCount?: number | undefined;
+  readonly skippedRetainedTopics?: string[] | undefined;
 }
+
+const LISTED_TOPICS_MAX = 10;
 
 /** Why no node runs a bridge, or why one node cannot. */
 export interface BridgeProblem {
@@ -29,7 +36,7 @@ export async function bridgeReports(
   bridges: readonly Bridge[],
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<BridgeReport[]> {
-  const reports = bridges.map(async ({ name, state, stats, refusal }): Promise<BridgeReport[]> => {
+  const reports = bridges.map(async ({ name, state, stats, refusal, shortfall }): Promise<BridgeReport[]> => {
     if (state.kind === 'elsewhere') return [];
     const { acknowledgedAtMs, refused } = stats;
     const failed = 'why' in state ? { nextMs: Math.max(0, state.untilMs - clock.now()), why: state.why } : {};
@@ -43,6 +50,10 @@ export async function bridgeReports(
         behindMs: await lagMsOf(name, { broker, clock }),
         acknowledgedMs,
         refused,
+        waitingQos0Messages: shortfall?.waitingQos0Messages,
+        droppedQos0MessagesSinceStart: shortfall?.droppedQos0Messages,
+        skippedRetainedTopicCount: shortfall?.skippedRetainedTopics.length,
+        skippedRetainedTopics: shortfall?.skippedRetainedTopics.slice(0, LISTED_TOPICS_MAX),
       },
     ];
   });
@@ -60,7 +71,7 @@ export async function lagMsOf(
 
 /** Formats a bridge report as one line. */
 export function describeBridge(
-  { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused }: BridgeReport,
+  { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused, ...shortfall }: BridgeReport,
   node: number | undefined,
 ): string {
   const next = `retry in ${formatDuration(nextMs)}`;
@@ -70,9 +81,26 @@ export function describeBridge(
     state === 'held' ? `held, ${next}` : state === 'waiting' ? next : state,
     `lag ${formatDuration(behindMs)}`,
     ...(refused === 0 ? [] : [`${refused} rejected`]),
+    ...describeShortfall(shortfall),
     ...(why === undefined ? [] : [why]),
     ...(acknowledgedMs === undefined ? [] : [`last acknowledged ${formatDuration(acknowledgedMs)} ago`]),
   ].join('  ');
+}
+
+function describeShortfall({
+  waitingQos0Messages: waiting = 0,
+  droppedQos0MessagesSinceStart: dropped = 0,
+  skippedRetainedTopicCount: skipped = 0,
+  skippedRetainedTopics: topics = [],
+}: Partial<BridgeReport>): string[] {
+  const names = [...topics.map((topic) => JSON.stringify(topic)), ...(skipped > topics.length ? ['…'] : [])];
+  return [
+    ...(waiting === 0 ? [] : [`${waiting} waiting at QoS 0`]),
+    ...(dropped === 0 ? [] : [`${dropped} dropped at QoS 0`]),
+    ...(skipped === 0
+      ? []
+      : [`${skipped} retained ${skipped === 1 ? 'topic' : 'topics'} skipped: ${names.join(', ')}`]),
+  ];
 }
 
 export function formatDuration(ms: number): string {

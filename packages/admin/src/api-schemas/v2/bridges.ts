@@ -3,6 +3,23 @@ import { listOf, nodeId, unreachableNodes } from './common-fields.js';
 
 const oldestQueuedMessageAgeMs = z.number().describe('The age of the oldest queued message.');
 
+/** Optional, because nodes of earlier releases do not report them. */
+export const BRIDGE_SHORTFALL = {
+  waitingQos0Messages: z
+    .number()
+    .optional()
+    .describe('The QoS 0 messages that wait in an MQTT bridge. They are not part of its queue.'),
+  droppedQos0MessagesSinceStart: z
+    .number()
+    .optional()
+    .describe('The QoS 0 messages that were dropped because the target was too slow, since the node started.'),
+  skippedRetainedTopicCount: z
+    .number()
+    .optional()
+    .describe('The retained topics that are not synchronized, because the connection closes when they are sent.'),
+  skippedRetainedTopics: z.array(z.string()).optional().describe('Up to 10 of the skipped topics.'),
+};
+
 export const Bridge = z.object({
   name: z.string().describe('The name in the configuration: `[bridges.NAME]`.'),
   nodeId: nodeId.describe('The node that runs the bridge.'),
@@ -15,6 +32,7 @@ export const Bridge = z.object({
   lastError: z.string().optional(),
   oldestQueuedMessageAgeMs,
   rejectedMessagesSinceStart: z.number().describe('The messages that the target has rejected since the node started.'),
+  ...BRIDGE_SHORTFALL,
 });
 export type Bridge = z.infer<typeof Bridge>;
 
