@@ -37,6 +37,7 @@ topic commands/# in 1 "" plant7/
         notify: true,
         notify_topic: 'plant7/link',
         retain: false,
+        protocol_version: '3.1.1',
         out: [`sensors/# -> plant7/sensors/\${1}`],
         in: [`plant7/commands/# -> commands/\${1}`],
       },

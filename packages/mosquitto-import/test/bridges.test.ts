@@ -103,7 +103,12 @@ notify = true
   it.each([
     [['notification_topic barn/link'], ['notify_topic = "barn/link"', 'notify = true']],
     [['notification_topic barn/link', 'notifications false'], []],
-    [['notifications_local_only true', 'notification_topic barn/link'], []],
+    [
+      ['notifications_local_only true', 'notification_topic barn/link'],
+      ['notify_local_only = true', 'notify_topic = "barn/link"', 'notify = true'],
+    ],
+    [['notifications_local_only true', 'notifications false'], []],
+    [['notifications_local_only true', 'notifications_local_only false'], ['notify = true']],
     [['notifications false', 'bridge_outgoing_retain false # why'], ['retain = false']],
     [['notifications false', 'bridge_outgoing_retain 0', 'bridge_outgoing_retain true'], []],
   ])('carries over the state topic and the retain flag of %j', (lines, settings) => {
@@ -122,6 +127,15 @@ notify = true
     expect(named).toEqual(isNamed ? [expect.stringMatching(/^# line 1, .* refuses QoS 1, set max_qos = 0/)] : []);
   });
 
+  it.each([
+    [['mqttv311'], ['protocol_version = "3.1.1"', expect.stringMatching(/^# .*MQTT 5, which adds the properties/)]],
+    [['mqttv50'], []],
+    [[], []],
+  ])('selects a version only for mqttv311: %j', (versions, expected) => {
+    const table = imported('connection a', 'address b', ...versions.map((one) => `bridge_protocol_version ${one}`));
+    expect(table.filter((line) => line.includes('protocol_version'))).toEqual(expected);
+  });
+
   // The bridge options of Mosquitto 2.1 that have no setting.
   it.each([
     ['bridge_attempt_unsubscribe false', 'sends UNSUBSCRIBE'],
@@ -133,7 +147,6 @@ notify = true
     ['bridge_max_packet_size 1000', 'larger messages are sent too'],
     ['bridge_max_topic_alias 5', 'cannot use topic aliases'],
     ['bridge_protocol_version mqttv31', 'needs MQTT 3.1.1 or 5'],
-    ['bridge_protocol_version mqttv311', 'sends the properties of messages'],
     ['bridge_psk 00', 'TLS with certificates'],
     ['bridge_receive_maximum 5', '1,024 messages'],
     ['bridge_reload_type lazy', 'at once'],
@@ -147,7 +160,6 @@ notify = true
     ['local_clientid a', 'no credentials'],
     ['local_password a', 'no credentials'],
     ['local_username a', 'no credentials'],
-    ['notifications_local_only true', 'neither broker'],
     ['restart_timeout 5', 'retry delay'],
     ['round_robin true', 'in order'],
     ['start_type once', 'stays connected'],

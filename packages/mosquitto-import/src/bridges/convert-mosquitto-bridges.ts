@@ -128,7 +128,6 @@ function newBridge(line: MosquittoLine, others: readonly Draft[]): Draft {
     settings: new Map(),
     isEncrypted: false,
     isNotifying: true,
-    isSilent: false,
     remarks: new Map(name === connection ? [] : [[line, `${connection} is renamed to ${name}`]]),
   };
 }
@@ -147,7 +146,7 @@ function nameOf(connection: string, others: readonly Draft[]): string {
 }
 
 function settingsOf(bridge: Draft): MosquittoBridge['settings'] {
-  const { addresses, isEncrypted, isNotifying, isSilent } = bridge;
+  const { addresses, isEncrypted, isNotifying } = bridge;
   const settings = new Map<string, string | number | boolean | readonly string[]>();
   const [url, ...more] = addresses.map((address) => `${isEncrypted ? 'mqtts' : 'mqtt'}://${address}`);
   if (url !== undefined) settings.set('url', more.length === 0 ? url : [url, ...more]);
@@ -156,8 +155,8 @@ function settingsOf(bridge: Draft): MosquittoBridge['settings'] {
   if (preset === 'aws-iot' || (preset && bridge.settings.has('username'))) settings.set('preset', preset);
   for (const [key, value] of bridge.settings) settings.set(key, value);
   for (const way of ['out', 'in'] as const) if (bridge[way].length > 0) settings.set(way, bridge[way]);
-  if (isNotifying && !isSilent) settings.set('notify', true);
-  else settings.delete('notify_topic');
+  if (isNotifying) settings.set('notify', true);
+  else for (const unused of ['notify_topic', 'notify_local_only']) settings.delete(unused);
   return settings;
 }
 

@@ -15,8 +15,6 @@ export interface ImportedBridge {
   readonly settings: Map<string, string | number | boolean>;
   isEncrypted: boolean;
   isNotifying: boolean;
-  /** Set by `notifications_local_only`, which overrides `notifications`. */
-  isSilent: boolean;
 }
 
 /** Applies an option's value to the bridge, and returns a remark for the operator if one is needed. */
@@ -111,9 +109,13 @@ const keepAlive: Option = (value, { settings }) => {
 export const PREFERS_MQTT_5 =
   'the bridge uses MQTT 5 if the remote broker supports it. It then also sends the properties of messages, and adds the user property bridge-path unless you set path = false';
 
-const version: Option = (value) => {
+const version: Option = (value, { settings }) => {
+  settings.delete('protocol_version'); // the last line applies
   if (firstWord(value) === 'mqttv50') return undefined;
-  if (firstWord(value) === 'mqttv311') return PREFERS_MQTT_5;
+  if (firstWord(value) === 'mqttv311') {
+    settings.set('protocol_version', '3.1.1');
+    return 'the bridge uses only MQTT 3.1.1. Remove protocol_version if the remote broker supports MQTT 5, which adds the properties of messages, loop prevention, and reason codes, without which a denied message can be lost';
+  }
   return `is not supported: the remote broker needs MQTT 3.1.1 or 5, and ${PREFERS_MQTT_5}`;
 };
 
@@ -125,6 +127,12 @@ const outgoingRetain: Option = (value, { settings }) => {
 
 const notifications: Option = (value, bridge) => {
   bridge.isNotifying = wordOf(value) === 'true';
+  return undefined;
+};
+
+const localNotifications: Option = (value, { settings }) => {
+  settings.delete('notify_local_only'); // the last line applies
+  if (wordOf(value) === 'true') settings.set('notify_local_only', true);
   return undefined;
 };
 
@@ -165,14 +173,7 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
   ['bridge_identity', sharedKey],
   ['bridge_psk', sharedKey],
   ['notifications', notifications],
-  [
-    'notifications_local_only',
-    (value, bridge) => {
-      if (wordOf(value) !== 'true') return undefined;
-      bridge.isSilent = true;
-      return 'is not supported: the state is published on neither broker; "robust-server bridges list" shows it';
-    },
-  ],
+  ['notifications_local_only', localNotifications],
   ['start_type', only('automatic', 'a bridge always stays connected')],
   ['cleansession', cleanSession],
   [
