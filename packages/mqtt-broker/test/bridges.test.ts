@@ -100,7 +100,7 @@ describe('The bridge flag', () => {
     async (version, expected) => {
       await using broker = await TestBroker.start({ meta: createMemoryMeta() });
       const connectAndRetain = async (topicName: string) => {
-        const client = await broker.connect({ version, bridge: version === 4, clientId: 'site' });
+        const client = await broker.connect({ version, bridge: version === 4, clientId: 'site', keepAlive: 60 });
         await broker.advance('1s');
         client.publish({ topicName, payload: 'on', qos: 1, retain: true });
         await client.receive('puback');
@@ -111,9 +111,31 @@ describe('The bridge flag', () => {
       await client.subscribe('#', { noLocal: version === 5 });
       client.publish({ topicName: 'live', payload: 'on', retain: true });
       await broker.idle();
+      await broker.advance('5s');
       expect(client.take()).toMatchObject(expected.map((topicName) => ({ topicName, retain: true })));
     },
   );
+
+  it('returns no retained message that the backlog of the bridge replaces or deletes', async () => {
+    await using broker = await TestBroker.start({ meta: createMemoryMeta() });
+    const connect = () => broker.connect({ version: 4, bridge: true, clientId: 'site', keepAlive: 60 });
+    let client = await connect();
+    const sendSlowly = async (topicName: string, payload: string) => {
+      client.publish({ topicName, payload, retain: true });
+      await broker.idle();
+      await broker.advance('2s');
+    };
+    for (const topicName of ['changed', 'deleted', 'lost']) await sendSlowly(topicName, 'old');
+    await broker.broker.publish({ topicName: 'central', payload: 'on', retain: true });
+    client = await connect();
+    await client.subscribe('#');
+    for (let n = 0; n < 5; n++) await sendSlowly('backlog', `${n}`);
+    await sendSlowly('changed', 'new');
+    await sendSlowly('deleted', '');
+    expect(client.take()).toMatchObject([{ topicName: 'central' }]);
+    for (let n = 0; n < 25; n++) await sendSlowly('live', `${n}`);
+    expect(client.take()).toMatchObject([{ topicName: 'lost' }]);
+  });
 
   it('does not change shared subscriptions', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });

@@ -29,7 +29,7 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { PayloadWait } from '../limits/payload-wait.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
-import { Deadline, TimerWheel } from '../limits/timer-wheel.js';
+import { Deadline, TICK_MS, TimerWheel } from '../limits/timer-wheel.js';
 import { encodeConnack, encodeDisconnect, PLAIN_PROFILE, type WireProfile, wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
@@ -274,6 +274,10 @@ export class Connection
 
   get isPaused(): boolean {
     return this.#packets.isPaused;
+  }
+
+  get silentMs(): number {
+    return this.isPaused ? 0 : (this.#deps.timerWheel.tick - this.#lastSeen) * TICK_MS;
   }
 
   resumed(): void {

@@ -55,6 +55,8 @@ export interface SessionPort extends ClientIdentity {
   readonly takesSingleIdentifier?: boolean;
   /** @internal The time of the CONNECT, if it had the bridge flag of MQTT 3. */
   readonly bridgeSinceMs?: number;
+  /** @internal For how long the client has sent nothing. It is 0 while reading is paused. */
+  readonly silentMs?: number;
   /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
   readonly aliases: OutboundAliases | undefined;
   /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */

@@ -8,6 +8,8 @@
 //     live message, so it gets the topic's current message.
 //   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
 //     It is sent if the replacement fails.
+//   - A client with the bridge flag gets its own messages of earlier connections, because it may have restarted without
+//     them. They are deferred until it has sent its backlog, or they would overwrite what it has changed meanwhile.
 //   - While live messages wait for the read (held-messages.ts), the subscriber has no replacement yet. It gets the
 //     topic's oldest known value since the SUBSCRIBE, so that no topic is missing and no value goes back.
 //   - If a live message without the RETAIN flag stops waiting, its topic is sent ahead of it, and the read skips it.
@@ -20,10 +22,12 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
 import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { sendPublish } from '../delivery/send-publish.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
@@ -69,18 +73,12 @@ const termsOf = ({ record: { qos, identifier } }: ActiveSubscription): Subscript
   subscriptionIdentifiers: identifier === undefined ? undefined : [identifier],
 });
 
-/**
- * Whether No Local withholds a retained message. A client with the bridge flag gets those of its earlier connections,
- * because it is a broker that may have restarted without them.
- */
-function isEcho(
-  { clientId, openPort }: Session,
-  { record }: ActiveSubscription,
-  message: Pick<StoredMessage, 'publisherId' | 'publishedAtMs'>,
-): boolean {
-  if (!record.noLocal || message.publisherId !== clientId) return false;
-  return openPort?.bridgeSinceMs === undefined || message.publishedAtMs > openPort.bridgeSinceMs;
-}
+/** MQTT does not mark the end of a bridge's backlog. It is assumed after a pause in its input, or after `longestMs`. */
+const BRIDGE_BACKLOG = { pauseMs: 3000, longestMs: 60_000, pollMs: 500 } as const;
+
+/** Whether No Local applies to a message. */
+const isOwn = ({ clientId }: Session, { record }: ActiveSubscription, message: Pick<StoredMessage, 'publisherId'>) =>
+  record.noLocal && message.publisherId === clientId;
 
 /** The remaining budget of this event-loop iteration. */
 interface Budget {
@@ -104,7 +102,7 @@ interface Reading {
   at: number;
   /** `later`: all remaining messages are being replaced. */
   rest: 'more' | 'done' | 'later';
-  /** Matches that were deferred because a newer message was replacing them. */
+  /** Matches that were deferred because a newer message was replacing them, or the backlog of a bridge may do so. */
   replaced: Buffer[];
   /** Whether the page was read in an earlier event-loop iteration. */
   waited: boolean;
@@ -187,6 +185,8 @@ export class PagedRetainedDelivery {
   /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
   readonly #ahead = new WeakMap<ActiveSubscription, SentAhead>();
+  /** The connections with the bridge flag that have sent their backlog. */
+  readonly #caughtUp = new WeakSet<SessionPort>();
   #turns: 'none' | 'coming' = 'none';
   /** What is left of TURN_BYTES for the current page. */
   #turnBytes = 0;
@@ -285,7 +285,7 @@ export class PagedRetainedDelivery {
     const outdatedMs = Math.max(publishedAtMs, stored?.publishedAtMs ?? 0);
     if (!this.#markSentAhead(session, subscription, topicName, outdatedMs)) return;
     if (stored === undefined || isReplaced || retained.expiryOf(stored) <= clock.wallTime()) return;
-    if (isEcho(session, subscription, stored)) return;
+    if (isOwn(session, subscription, stored)) return;
     const message = new OutgoingMessage(stored, expiryNow(clock, stored), 'own');
     const terms = termsOf(subscription);
     // Only QoS 0 can pass a full send window.
@@ -422,6 +422,8 @@ export class PagedRetainedDelivery {
   async #scheduleCheck(session: Session, readings: Readings, reading: Reading): Promise<void> {
     reading.rest = 'later';
     readings.set(reading);
+    const { openPort: port } = session;
+    if (port?.bridgeSinceMs !== undefined) await this.#awaitBacklog(port, () => readings.isDeferred(reading));
     if ((await this.#deps.retained.allKnown()) === 'closed') return;
     if (this.#readings.get(session)?.isDeferred(reading) !== true) return; // the subscription was removed
     reading.page = reading.replaced;
@@ -431,6 +433,14 @@ export class PagedRetainedDelivery {
     reading.rest = 'done';
     readings.set(reading);
     this.resume(session);
+  }
+
+  async #awaitBacklog(port: SessionPort, isWanted: () => boolean): Promise<void> {
+    const { pauseMs, longestMs, pollMs } = BRIDGE_BACKLOG;
+    for (let waitedMs = 0; !this.#caughtUp.has(port) && !port.isLeaving && isWanted(); waitedMs += pollMs) {
+      if ((port.silentMs ?? 0) >= pauseMs || waitedMs >= longestMs) this.#caughtUp.add(port);
+      else await pause(this.#deps.clock, pollMs);
+    }
   }
 
   #sendPage(session: Session, reading: Reading, budget: Budget): 'through' | 'blocked' {
@@ -482,16 +492,25 @@ export class PagedRetainedDelivery {
     const held = orders.of(session)?.held;
     const change = held?.firstChangeOf(topicName);
     if (change !== undefined && change.publishedAtMs <= stored.publishedAtMs) {
-      const isOwn = isEcho(session, subscription, change);
-      return isOwn || change.payload.length === 0 ? 'done' : this.#send(session, terms, change);
+      return isOwn(session, subscription, change) || change.payload.length === 0
+        ? 'done'
+        : this.#send(session, terms, change);
     }
     if (retained.isBeingReplaced(topicName) && held?.holdsAllChanges !== true) replaced.push(stored.bytes);
     else if (retained.expiryOf(stored) <= nowMs)
       retained.expire(stored); // [MQTT-3.3.2-5]
-    else if (isEcho(session, subscription, stored))
-      return 'done'; // [MQTT-3.8.3-3]
-    else return this.#send(session, terms, new OutgoingMessage(stored, expiryNow(this.#deps.clock, stored), 'own'));
+    else {
+      const due = isOwn(session, subscription, stored) ? this.#whenToReturn(session, stored) : 'now';
+      if (due === 'now')
+        return this.#send(session, terms, new OutgoingMessage(stored, expiryNow(this.#deps.clock, stored), 'own'));
+      if (due === 'later') replaced.push(stored.bytes);
+    }
     return 'done';
+  }
+
+  #whenToReturn({ openPort: port }: Session, { publishedAtMs }: StoredMessage): 'now' | 'later' | 'never' {
+    if (port?.bridgeSinceMs === undefined || publishedAtMs > port.bridgeSinceMs) return 'never'; // [MQTT-3.8.3-3]
+    return this.#caughtUp.has(port) ? 'now' : 'later';
   }
 
   #send(session: Session, terms: SubscriptionGrant, message: OutgoingMessage): 'done' | 'blocked' {
