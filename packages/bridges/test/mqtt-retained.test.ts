@@ -57,6 +57,23 @@ it('retained messages are resent only if the remote session was lost', async () 
   expect(texts(reader)).toEqual(['ON']);
 });
 
+it.each([
+  ['persistent', 'nothing', ['ON', 'ON', 'none']],
+  ['persistent', 'a newer value', ['ON', 'OFF', 'none']],
+  ['clean', 'nothing', ['ON', 'ON', 'none']],
+])('MQTT 3.1.1 with a %s session restores a remote broker that restarts with %s', async (session, kept, expected) => {
+  await using two = await TwoBrokers.start();
+  await two.startBridge({ ...BOTH, protocol_version: '3.1.1', clean_session: session === 'clean' });
+  await Promise.all([retain(two.edge, 's/here', 'ON'), retain(two.cloud, 's/there', 'ON')]);
+  await two.advance(5_000);
+  two.cut(); // the next connection gets the local value back
+  await two.advance(15_000);
+  await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
+  await Promise.all([retain(two.cloud, 's/here', ''), retain(two.cloud, 's/there', kept === 'nothing' ? '' : 'OFF')]);
+  await two.advance(20_000);
+  expect([statesAt(two.edge), statesAt(two.cloud)]).toEqual([expected, expected]);
+});
+
 it.each(['retry', 'restart'])('rejected topics are reported, block no others, and are sent after a %s', async (how) => {
   await using two = await TwoBrokers.start();
   const service = new LimitedService(({ topic }) => topic.includes(' '));
@@ -78,7 +95,7 @@ it('a bridge stays connected once it has found that all retained topics are reje
   await using two = await TwoBrokers.start();
   for (let n = 0; n < 100; n++) await retain(two.edge, `s/${n}`, 'ON');
   const bridge = await two.startBridge({ out: ['s/#'] }, { dial: new LimitedService(() => true).dial });
-  await two.advance(120_000);
+  await two.advance(30_000); // live messages at QoS 0 are lost until then
   expect([bridge.state.kind, bridge.shortfall?.skippedRetainedTopics.length]).toEqual(['connected', 100]);
 });
 

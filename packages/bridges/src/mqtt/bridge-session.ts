@@ -2,7 +2,7 @@
 // the local broker. It sets up the configured subscriptions on both, and relays messages until either connection
 // closes.
 
-import { type ConnackPacket, clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import { type ConnackPacket, clusterNamedIn, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
@@ -109,6 +109,14 @@ export class MqttSession {
     return this.#options.out.returningThrough(this.#options.in);
   }
 
+  /** Whether the remote broker would have sent its retained value of a local topic. A shared filter gets none. */
+  #isMirrored(topicName: string): boolean {
+    const { out, in: inbound } = this.#options;
+    const remoteTopic = out.find(topicName)?.topic;
+    if (remoteTopic === undefined || this.refusal !== undefined) return false;
+    return inbound.find(remoteTopic)?.topic === topicName && inbound.filters.some((one) => covers(one, remoteTopic));
+  }
+
   async #open(): Promise<void> {
     const { queue, preset, username, isCleanSession, in: wanted } = this.#options;
     const violation = presetViolation(preset, { username, filters: wanted.filters });
@@ -171,14 +179,15 @@ export class MqttSession {
   async #followUp(
     relay: MessageRelay,
     subscriptions: RemoteSubscriptions,
-    { connection: remote, connack }: RemoteConnection,
+    { connection: remote, connack, hasBridgeFlag }: RemoteConnection,
   ): Promise<void> {
-    const { name, queue, isCleanSession } = this.#options;
+    const { name, queue, isCleanSession, protocolVersion } = this.#options;
     const { clock, broker, records, history, qos0, diagnosis, onWarning } = this.#deps;
     const { signal } = this.#stop;
     if (queue.name !== name)
       history.retained.record = NOTHING_SYNCED; // an assigned queue has stale states
     else if (queue.active.length > 0) {
+      const restores = protocolVersion === '3.1.1' && hasBridgeFlag && this.#twoWay.length > 0;
       const deps = {
         clock,
         records,
@@ -189,6 +198,7 @@ export class MqttSession {
         onWarning,
         sessions: broker.admin.bridges,
         history: history.retained,
+        mayRestore: restores ? (topicName: string) => this.#isMirrored(topicName) : undefined,
       };
       this.#sync = new RetainedSync(
         name,

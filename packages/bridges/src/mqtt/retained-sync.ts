@@ -5,6 +5,8 @@
 //     sends everything.
 //   - A clean session does not show whether the remote broker has lost its state. If topics are routed both ways, the
 //     sync sends the changes, fetches the remote values, and then sends the local ones that these have not replaced.
+//   - MQTT 3.1.1 returns the bridge's own values, which then look like remote ones. So a remote broker that has lost its
+//     state also gets the values that came from it, unless it has sent them on this connection.
 //   - The sync runs after the backlog, because the backlog may contain older retained values. It skips values that the
 //     backlog has already delivered.
 //   - A PINGRESP confirms that the remote broker has read everything sent before the PINGREQ.
@@ -37,6 +39,8 @@ export interface RetainedSyncDeps {
   readonly qos0: QoS0Budget;
   readonly diagnosis: DisconnectDiagnosis;
   readonly onWarning: (warning: string) => void;
+  /** Whether a value that came from the remote broker may be sent back, if that broker has lost it. */
+  readonly mayRestore: ((topicName: string) => boolean) | undefined;
 }
 
 /** The destination of the retained messages. */
@@ -77,6 +81,7 @@ export class RetainedSync {
   #sent: Map<string, string> | undefined = new Map();
   #hasRelayed = false;
   #received = 0;
+  #isRestoring = false;
   readonly #connectedMs: number;
   /** The number of dropped retained messages that a sync has made up for. */
   #syncedDrops: number;
@@ -147,9 +152,20 @@ export class RetainedSync {
       await this.#fetched();
       if (!signal.aborted) await this.#sendConfirmed(sink, undefined);
     }
+    // With a clean session, only an empty result shows that the state was lost, and not deleted.
+    if (!sessionPresent && (fetchRemote === undefined || this.#received === 0)) await this.#restore(sink);
     if (signal.aborted) return;
     this.#sent = undefined;
     await this.#complete(synced);
+  }
+
+  async #restore(sink: RetainedSink): Promise<void> {
+    if (this.#deps.mayRestore === undefined) return;
+    await this.#confirmed(); // a slow download is not the end of the remote values
+    await this.#fetched();
+    this.#isRestoring = true;
+    await this.#sendConfirmed(sink, undefined);
+    this.#isRestoring = false;
   }
 
   async #backlogSent(): Promise<void> {
@@ -238,7 +254,8 @@ export class RetainedSync {
       if (next.done || signal.aborted) break;
       if (next.value === undefined) await nextTurn(clock);
       else {
-        sink.sendRetained(next.value);
+        // Loop prevention would drop a restored value for its properties, which MQTT 3.1.1 does not send anyway.
+        sink.sendRetained(this.#isRestoring ? { ...next.value, properties: undefined } : next.value);
         isFirstSent ??= sink.mark();
         this.#onSent(next.value);
         batch.push(next.value);
@@ -281,7 +298,12 @@ export class RetainedSync {
   }
 
   #isMissed(state: RetainedState, sinceMs: number): boolean {
-    if (state.publisherId === clientIdOf(this.#name)) return false; // it came from the remote broker
+    const isFromRemote = state.publisherId === clientIdOf(this.#name);
+    if (this.#isRestoring)
+      return (
+        isFromRemote && state.publishedAtMs < this.#connectedMs && this.#deps.mayRestore?.(state.topicName) === true
+      );
+    if (isFromRemote) return false;
     // A full sync needs no deletions, except of values that this connection may have sent.
     if (sinceMs === 0 && state.payload.length === 0 && state.publishedAtMs <= this.#connectedMs) return false;
     return this.#sent?.get(state.topicName) !== digestOf(state);
