@@ -149,6 +149,76 @@ it.each([400, 500])('a message that causes status %i is found in a batch despite
   expect(two.bridge.stats).toMatchObject({ sent: 99, refused: 1 });
 });
 
+/** Publishes five messages a second, and returns the most that were waiting during the last 20 seconds. */
+async function backlogAfter(seconds: number): Promise<number> {
+  const ids = many(5 * seconds);
+  const before = two.bridge.stats.sent;
+  const waiting: number[] = [];
+  for (let end = 5; end <= ids.length; end += 5) {
+    await publish(ids.slice(end - 5, end));
+    await pass(1);
+    waiting.push(before + end - two.bridge.stats.sent);
+  }
+  return Math.max(...waiting.slice(-20));
+}
+
+it.each([
+  [504, 20, 'abcd'],
+  [504, 6000, 'abcd'],
+  [429, 20, 'abcdefgh'],
+])('topics that always get status %i after %i ms do not slow the others', async (status, ms, topics) => {
+  await serve(async ({ ids: [id] }) => {
+    if (id !== undefined) await pause(two.clock, id.endsWith('fails') ? ms : 600);
+    return id?.endsWith('fails') ? { status } : {};
+  });
+  await publish([...topics].map((topic) => `${topic}fails`));
+  expect(await backlogAfter(60)).toBeLessThanOrEqual(5);
+  expect(two.bridge.stats.refused).toBe(0);
+});
+
+it('the bridge keeps up if one request in 20 gets status 429 at any rate', async () => {
+  let requests = 0;
+  await serve(async () => (++requests % 20 === 0 ? { status: 429 } : {}));
+  expect(await backlogAfter(90)).toBeLessThanOrEqual(5);
+});
+
+it('the pace adapts to a rate limit with Retry-After, and no topic starves', async () => {
+  const limit = rateLimit(two.clock, () => 10, 1);
+  const stored = await serve(async (request) => ({ retryAfter: '1', ...(await limit(request)) }));
+  await publish(many(100));
+  await pass(40);
+  expect(stored()).toHaveLength(100);
+});
+
+it.each([408, 504])('status %i after a wait shrinks the window', async (status) => {
+  let isOverloaded = false;
+  let inFlight = 0;
+  await serve(async () => {
+    if (!isOverloaded) return {};
+    inFlight++;
+    await pause(two.clock, 15_000);
+    inFlight--;
+    return { status };
+  });
+  await publish(many(80));
+  isOverloaded = true;
+  await publish(many(20));
+  expect(inFlight).toBeGreaterThan(2);
+  await pass(20);
+  expect(inFlight).toBe(1);
+});
+
+it('batches grow after a fast service has slowed to 8 s per request', async () => {
+  let ms = 1;
+  const service = oneWorker(two.clock, () => ms);
+  const stored = await start(webhookTarget(two.clock, service, { batch: 100, concurrency: 1 }));
+  await publish(many(100));
+  await two.clock.advanceAndSettle(1);
+  ms = 8000;
+  await pass(60);
+  expect(stored()).toEqual(many(100));
+});
+
 it('an idle bridge reports a webhook that is down', async () => {
   await serve(() => Promise.reject(new Error('connect ECONNREFUSED')));
   expect(two.bridge.state).toMatchObject({ kind: 'waiting', why: 'connect ECONNREFUSED' });

@@ -119,16 +119,7 @@ describe('a webhook target', () => {
     answer = () => [status];
     expect(await attempt(createSink(), [sinkMessage('x')])).toEqual({
       refused: [],
-      deferred: [
-        [
-          0,
-          {
-            why: `status ${status}`,
-            isSuspect: status === 500,
-            cause: [408, 504].includes(status) ? 'timeout' : undefined,
-          },
-        ],
-      ],
+      deferred: [[0, expect.objectContaining({ why: `status ${status}`, isSuspect: status === 500 })]],
     });
   });
 

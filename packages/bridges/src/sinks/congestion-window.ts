@@ -23,8 +23,8 @@ interface Load {
   readonly bytes: number;
 }
 
-/** Twice the load of a request that took this long is still far from any timeout. */
-const QUICK_MS = 5000;
+/** Twice the load of a request that took this long still needs only two thirds of the shortest timeout. */
+const QUICK_MS = 10_000;
 /**
  * A target may be slow regardless of its load. So a request is also quick if it takes little longer than a single
  * message does. That can overload a slow target with one worker, so congestion suspends this rule.

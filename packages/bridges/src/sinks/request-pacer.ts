@@ -5,8 +5,13 @@
 
 const INTERVAL_MS = { first: 4, longest: 10_000 } as const;
 const SLOWDOWN = 1.4;
-/** One slowdown is undone after about 170 successes or 12 seconds, and any interval after about a minute. */
-const RECOVERY = { perSuccess: 0.998, ms: 20_000 } as const;
+/** Time alone undoes one slowdown after about 12 seconds, and any interval after about a minute. */
+const RECOVERY_MS = 20_000;
+/**
+ * What a success adds to the rate. The increase is additive, as in TCP: with a fixed factor, the rate would collapse if
+ * the target throttles a small share of the requests at any rate.
+ */
+const INCREASE = { perSecond: 0.2, shareMax: 0.05 } as const;
 
 export class RequestPacer {
   /** The earliest start of the next request. */
@@ -14,6 +19,8 @@ export class RequestPacer {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #intervalMs = 0;
   #consecutivePauses = 0;
+  /** Whether the interval has grown since the last success. */
+  #hasSlowed = false;
 
   onStart(nowMs: number): void {
     const intervalMs = this.#intervalAt(nowMs);
@@ -23,16 +30,18 @@ export class RequestPacer {
   onSuccess(startedMs: number): void {
     if (startedMs < this.#pausedUntilMs) return;
     this.#consecutivePauses = 0;
-    this.#intervalMs *= RECOVERY.perSuccess;
+    this.#hasSlowed = false;
+    this.#intervalMs /= 1 + Math.min((INCREASE.perSecond * this.#intervalMs) / 1000, INCREASE.shareMax);
   }
 
-  /** `afterMs` is the delay that the target has requested. */
-  onThrottled(startedMs: number, afterMs: number, nowMs: number): void {
+  /** `afterMs` is the delay that the target has requested. `isRepeated` means that it throttled this message before. */
+  onThrottled(startedMs: number, afterMs: number, isRepeated: boolean, nowMs: number): void {
     let backoffMs = 0;
     // Requests that were in flight together count once.
     if (startedMs >= this.#pausedUntilMs) {
-      // A target that accepts nothing reveals no rate, so only the pause grows.
-      const intervalMs = this.#intervalAt(nowMs) * (this.#consecutivePauses === 0 ? SLOWDOWN : 1);
+      // A target that accepts nothing, or nothing on one topic, reveals no rate, so the interval does not grow.
+      const intervalMs = this.#intervalAt(nowMs) * (this.#hasSlowed || isRepeated ? 1 : SLOWDOWN);
+      this.#hasSlowed ||= !isRepeated;
       this.#intervalMs = Math.min(Math.max(intervalMs, INTERVAL_MS.first), INTERVAL_MS.longest);
       backoffMs = Math.min(this.#intervalMs * 2 ** (this.#consecutivePauses++ - 1), INTERVAL_MS.longest);
     }
@@ -41,6 +50,6 @@ export class RequestPacer {
   }
 
   #intervalAt(nowMs: number): number {
-    return this.#intervalMs * Math.exp(-(((nowMs - this.#pausedUntilMs) / RECOVERY.ms) ** 2));
+    return this.#intervalMs * Math.exp(-(((nowMs - this.#pausedUntilMs) / RECOVERY_MS) ** 2));
   }
 }

@@ -7,7 +7,7 @@
 //     message of its lane is sent first. If the later message succeeds and the suspect fails again, the suspect is
 //     rejected. An outage of the target would have failed both.
 //   - Overload counts against no message. congestion-window.ts limits how much is sent, and request-pacer.ts how often.
-//   - Suspects that have timed out take turns, so that they neither compete with each other nor fill the window.
+//   - Messages that have timed out take turns, so that they neither compete with each other nor fill the window.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -47,7 +47,7 @@ const STALLED_AFTER = 3;
 type Stall<Item> = Pick<Retry<Item>, 'item' | 'deferral' | 'untilMs'>;
 
 const takesTurns = ({ deferral }: Retry<unknown>): boolean =>
-  deferral.isSuspect === true && deferral.cause === 'timeout';
+  deferral.cause === 'timeout' && deferral.isBuffered !== true;
 
 export class SendQueue<Item extends Queued> {
   bytes = 0;
@@ -60,7 +60,7 @@ export class SendQueue<Item extends Queued> {
   readonly #excused = new WeakSet<readonly Item[]>();
   readonly #buffered = new WeakSet<Item>();
   #pacer = new RequestPacer();
-  /** The in-flight batch of the suspect whose turn it is. */
+  /** The in-flight batch of the message whose turn it is. */
   #turn: readonly Item[] | undefined;
   /** The latest timeout or throttled request, and how many there have been since the last success. */
   #overload: (Stall<Item> & { count: number }) | undefined;
@@ -184,12 +184,14 @@ export class SendQueue<Item extends Queued> {
   #onTimeout(batch: readonly Item[], flight: Flight, nowMs: number): void {
     // Load is not the cause if a suspect times out again, as the only one, while later requests succeed.
     if (batch === this.#turn && flight.isOvertaken && !flight.isStale) return;
-    this.#window.onTimeout(flight, nowMs);
+    // The window has shrunk for the first timeout of this message. Under a new overload, other messages time out too.
+    if (batch !== this.#turn) this.#window.onTimeout(flight, nowMs);
     if (flight.hasCompeted || batch.length > 1) this.#excused.add(batch);
   }
 
   #onThrottled(batch: readonly Item[], flight: Flight, afterMs: number, nowMs: number): void {
-    this.#pacer.onThrottled(flight.startedMs, afterMs, nowMs);
+    const isRepeated = this.#retries.get(at(batch, 0).lane)?.deferral.cause === 'throttled';
+    this.#pacer.onThrottled(flight.startedMs, afterMs, isRepeated, nowMs);
     this.#excused.add(batch);
     // The same batch might never pass: the limit may count messages, or the sink may need more requests to bisect it.
     if (batch.length > 1) this.#window.shrinkTo(flight.bytes / 2);
@@ -245,12 +247,14 @@ export class SendQueue<Item extends Queued> {
     const room = this.isPaused(nowMs) ? 0 : this.#window.room(nowMs);
     if (room === 0) return [];
     // After a failure, the other lanes go first. Otherwise slow retries could occupy a small window for ever.
-    const others = this.#consecutiveFailures > 0 ? this.#fill(room, () => false) : [];
+    // But a retry gets the request after the first pause, which may be the only one that a rate limit allows.
+    const isFirstPause = this.#overload?.count === 1 && this.#overload.deferral.cause === 'throttled';
+    const others = this.#consecutiveFailures > (isFirstPause ? 1 : 0) ? this.#fill(room, () => false) : [];
     if (others.length > 0) return others;
     return this.#startTurn(nowMs) ?? this.#fill(room, (retry) => !takesTurns(retry) && nowMs >= this.#dueMs(retry));
   }
 
-  /** Returns the batch of the timed-out suspect that has been due for longest, if any. */
+  /** Returns the batch of the timed-out message that has been due for longest, if any. */
   #startTurn(nowMs: number): readonly Item[] | undefined {
     let next: Retry<Item> | undefined;
     for (const retry of this.#retries.values())

@@ -28,8 +28,8 @@ const RETRY_AFTER_MS_MAX = 600_000;
 const IN_PROGRESS_MS_MAX = 300_000;
 const SESSION_ERRORS = new Set([401, 407]);
 const TOO_MANY_REQUESTS = 429;
-/** The server or a gateway has given up before the bridge. */
-const TIMEOUTS = new Set([408, 504]);
+/** The server or a gateway has given up before the bridge. A quicker response has not waited behind other requests. */
+const REMOTE_TIMEOUT = { statuses: new Set([408, 504]), msMin: 1000 } as const;
 const TRANSIENT = new Set([408, 425]);
 const CONFLICT = 409;
 
@@ -120,8 +120,9 @@ export class WebhookSink implements Sink {
   ): Promise<void> {
     const { from, outcomes, signal } = state;
     const [ofFirstHalf] = outcomes.deferred.values();
+    const sentAtMs = this.#clock.now();
     const response = ofFirstHalf ? undefined : await this.#request(batch, signal);
-    const outcome = response === undefined ? ofFirstHalf : this.#outcomeOf(response, at(batch, 0));
+    const outcome = response === undefined ? ofFirstHalf : this.#outcomeOf(response, at(batch, 0), sentAtMs);
     if (outcome === undefined) return;
     const mayBeOneMessage = typeof outcome === 'string' || (response && 'status' in response && outcome.isSuspect);
     if (mayBeOneMessage && batch.length > 1) {
@@ -133,7 +134,7 @@ export class WebhookSink implements Sink {
   }
 
   /** Returns undefined for success, a Deferral, or the reason for a rejection. Errors: UNREACHED. */
-  #outcomeOf(response: HttpResponse | NoResponse, first: SinkMessage): Deferral | string | undefined {
+  #outcomeOf(response: HttpResponse | NoResponse, first: SinkMessage, sentAtMs: number): Deferral | string | undefined {
     if (response instanceof NoResponse) {
       this.#markInDoubt(first);
       return { why: response.message, isSuspect: true, cause: response instanceof TimedOut ? 'timeout' : undefined };
@@ -146,7 +147,8 @@ export class WebhookSink implements Sink {
     if (isTransient || isRepeated) this.#markInDoubt(first);
     if (status === TOO_MANY_REQUESTS || (isTransient && retryAfter !== undefined))
       return { why, cause: 'throttled', afterMs: this.#delayOf(retryAfter) };
-    if (isTransient) return { why, isSuspect: status === 500, cause: TIMEOUTS.has(status) ? 'timeout' : undefined };
+    const isTimeout = REMOTE_TIMEOUT.statuses.has(status) && this.#clock.now() - sentAtMs >= REMOTE_TIMEOUT.msMin;
+    if (isTransient) return { why, isSuspect: status === 500, cause: isTimeout ? 'timeout' : undefined };
     return status === CONFLICT && this.#mayBeInProgress(first) ? { why } : why;
   }
 
