@@ -113,6 +113,20 @@ it('a large message gets its time although small ones share the link', async () 
   expect(two.bridge.stats).toMatchObject({ sent: 151, repeated: 0 });
 });
 
+it('large requests to a target that has stopped responding do not extend each other', async () => {
+  let isDown = false;
+  let hung = 0;
+  await serve(async () => (isDown && ++hung ? never() : pause(two.clock, 100).then(() => ({}))));
+  await publish(many(80), 60_000);
+  await pass(5);
+  isDown = true;
+  await publish(many(16), 60_000);
+  expect(hung).toBe(16);
+  isDown = false;
+  await pass(100);
+  expect(two.bridge.stats).toMatchObject({ sent: 96, refused: 0 });
+});
+
 it('Retry-After pauses all topics without another probe, and expired messages are skipped', async () => {
   const requests: string[] = [];
   const service: Service = async ({ ids }) =>

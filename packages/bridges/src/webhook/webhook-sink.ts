@@ -61,6 +61,7 @@ export class WebhookSink implements Sink {
   readonly #startedAtMs: number;
   /** For each request in flight, the most requests that have shared the link during it. */
   readonly #inFlight = new Set<{ sharedBy: number }>();
+  #respondedAtMs = Number.NEGATIVE_INFINITY;
   /**
    * A request is in doubt if it ended without a definite response, but the server may have received it. For each
    * message, this is when its last such request ended.
@@ -174,7 +175,10 @@ export class WebhookSink implements Sink {
     return await this.#withTimeout(signal, largeBytes, (either) => this.#post.send({ headers: all, body }, either));
   }
 
-  /** Allows for sending `largeBytes` with this request's share of the minimum rate. Errors: UNREACHED. */
+  /**
+   * Allows for sending `largeBytes` with this request's share of the minimum rate. After the target's last response, it
+   * allows only for the request's own size, so that a dead target is not awaited for hours. Errors: UNREACHED.
+   */
   async #withTimeout(
     signal: AbortSignal,
     largeBytes: number,
@@ -184,16 +188,20 @@ export class WebhookSink implements Sink {
     const link = { sharedBy: 1 };
     this.#inFlight.add(link);
     for (const one of this.#inFlight) one.sharedBy = Math.max(one.sharedBy, this.#inFlight.size);
+    const startedMs = this.#clock.now();
     let timeoutMs = REQUEST_TIMEOUT_MS;
     const extendOrAbort = (): void => {
-      const moreMs = REQUEST_TIMEOUT_MS + extraTransferMs(largeBytes * link.sharedBy) - timeoutMs;
+      const aloneMs = Math.max(0, Math.round(this.#respondedAtMs - startedMs)) + extraTransferMs(largeBytes);
+      const moreMs = REQUEST_TIMEOUT_MS + Math.min(aloneMs, extraTransferMs(largeBytes * link.sharedBy)) - timeoutMs;
       timeoutMs += moreMs;
       if (moreMs > 0) timer = this.#clock.setTimer(moreMs, extendOrAbort);
       else request.abort();
     };
     let timer = this.#clock.setTimer(timeoutMs, extendOrAbort);
     try {
-      return await send(request.signal);
+      const response = await send(request.signal);
+      this.#respondedAtMs = this.#clock.now();
+      return response;
     } catch (cause) {
       if (request.signal.aborted && !signal.aborted)
         return new TimedOut(`no response within ${timeoutMs / 1000} s`, { wasIdle: false });
