@@ -162,6 +162,25 @@ it('judges by the sent name before the first password login, except for the cons
   await expect(server.readable(['$share/jobs/to/ann'], { username: 'ann' })).rejects.toThrow();
 });
 
+it('keeps the persistent session of a client that sends no name before the first password login', async () => {
+  await using server = await ConfiguredServer.start();
+  const [device, guest] = [server.open(), server.open()];
+  const session = { clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  await device.connect(session);
+  await guest.connect({ clientId: 'guest' });
+  for (const client of [device, guest]) await client.subscribe('to/ann', { qos: 1 });
+  server.write({ 'mqtt.auth.password_file': services.passwordFile, ...rules(`allow all to/\${username}`) });
+  expect(await server.run('reload')).toEqual(result(0, /disconnects 1 client of node 1 \(device\)/));
+  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
+  const [publisher, named] = [server.open(), server.open()];
+  await publisher.connect({ clientId: 'publisher', username: 'ann' });
+  publisher.publish({ topicName: 'to/ann', payload: 'kept', qos: 1 });
+  await publisher.receive('puback');
+  await expect(server.open().connect(session)).rejects.toThrow('was closed');
+  await named.connect({ ...session, username: 'ann' });
+  expect(String((await named.receive('publish')).payload)).toBe('kept');
+});
+
 it('keeps a subscription whose grant waits again', async () => {
   await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
   const file = { ...services.jwt, 'mqtt.auth.anonymous': 'nowhere', ...rules('allow all old', 'allow all new') };

@@ -15,6 +15,7 @@ import { DeletionStore } from '../src/losses/deletion-store.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 import type { ConnectFields } from '../src/testing/test-client.js';
 import { questionOf, serve } from './http-service.js';
+import { connectTo, settled } from './remote-client.js';
 
 const SECRET = Buffer.from('a secret of at least thirty-two bytes');
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-login-'));
@@ -326,6 +327,42 @@ it.each([
     expect(test.broker.accessProblems).toEqual([]);
   },
 );
+
+it.each([
+  ['a deny rule for everybody', ['deny all a/#', 'allow all #']],
+  ['the lack of a rule for anybody', ['allow all b/#', 'allow publish client=other a/#']],
+])('no pending login lifts %s', async (_, rules) => {
+  await using test = await startWithOffice();
+  const device = await logIn(test, {});
+  await device.subscribe(['#', 'a/in']);
+  await publish(device, '$delayed/5/a/late');
+  const previousRules = { ...PREVIOUS, lacksLoginRules: true };
+  await test.broker.reconfigure({ rules, previousRules, limits: {} });
+  expect(await publish(device, 'a/x')).toEqual([]);
+  await test.broker.reconfigure({ rules: ['allow subscribe #', ...rules], previousRules, limits: {} });
+  await test.advance(6000);
+  expect([await received(test, device), test.broker.accessProblems]).toEqual([[], []]);
+});
+
+it('a wide subscription is kept for a part that only another name may read', async () => {
+  await using test = await startWithOffice();
+  await test.office.subscribe('#');
+  const previousRules = { ...PREVIOUS, lacksLoginRules: true };
+  await test.broker.reconfigure({ rules: ['allow all b/#', 'allow all user=ann a/x'], previousRules, limits: {} });
+  expect(await test.office.receive('disconnect')).toMatchObject(BUSY);
+});
+
+it('a publisher renews its login for an added claim, and neither fails nor repeats a message', async () => {
+  await using test = await startWithOffice();
+  const office = await logIn(test, { sub: 'office' }, persistent('office'));
+  await office.subscribe('#', { qos: 1 });
+  const client = await connectTo(() => test, { username: 'ann', password: await tokenOf(test, { tenant: 'a' }) });
+  await test.broker.reconfigure({ ...BY_TENANT, rules: ['allow all open/#', ...BY_TENANT.rules] });
+  const topics = ['open/1', 'a/2', 'open/3'];
+  await settled(test, Promise.all(topics.map((topicName) => client.publish({ topicName, payload: 'x', qos: 1 }))));
+  expect(await received(test, office)).toEqual(topics);
+  await settled(test, client.close());
+});
 
 it('a message at QoS 0 renews a login that lacks an added claim', async () => {
   await using test = await startWithOffice();

@@ -105,6 +105,8 @@ export interface PreviousRules extends RuleList {
    */
   readonly sentNamesOn: readonly string[];
   readonly pending: readonly PendingInput[];
+  /** Set if no login brings rules of its own after the restart. */
+  readonly lacksLoginRules?: boolean;
   /** Later rules that have applied to some users. They grant nothing, but can make a denial provisional. */
   readonly granted: readonly (RuleList & { readonly except: readonly string[] })[];
 }

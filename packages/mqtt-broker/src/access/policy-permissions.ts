@@ -186,7 +186,7 @@ export class PolicyPermissions implements CurrentPermissions {
     if (isBridge(client.clientId) || this.#acl.mayRead(client, topicName) === 'allow') return 'allow';
     // The recheck takes several turns. Until it has disconnected the client, a provisional denial would skip messages.
     const { asOf, rules } = this.#rechecked;
-    const awaitsRecheck = asOf !== this.#changes && this.provisional.ofSubscription(client, topicName) !== undefined;
+    const awaitsRecheck = asOf !== this.#changes && this.provisional.ofStored(client, topicName) !== undefined;
     return awaitsRecheck ? rules.mayRead(client, topicName) : 'deny';
   }
 

@@ -3,15 +3,15 @@
 // delayed message has no client that could try again, so it is published.
 
 import { quoted } from '../protocol/quote-client-text.js';
-import { covers } from '../protocol/topic-filter.js';
+import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import { type Acl, plainNamesOf } from './acl.js';
-import { type AclRule, claimsIn } from './acl-rule.js';
+import { type AclRule, claimsIn, widestOf } from './acl-rule.js';
 import type { PendingInput } from './auth-options.js';
 import { type ClientIdentity, OFFLINE_CLIENT } from './authorizer.js';
 import { isBridge } from './bridge-client-id.js';
 import { withEmptyClaims } from './login-permissions.js';
 import { losesTopic } from './read-scope.js';
-import { isRefusedMessage } from './reserved-topics.js';
+import { isOwnState, isRefusedMessage } from './reserved-topics.js';
 
 /** What may lift a denial. */
 export type Awaited = 'restart' | 'login';
@@ -21,6 +21,8 @@ const REASONS: Readonly<Record<Awaited, string>> = {
   restart: `the access rules deny a request that they may allow after the pending restart: ${REMEDY}`,
   login: 'the access rules use a claim that was added after this login: the client must connect again',
 };
+
+const anonymous = (clientId: string): ClientIdentity => ({ ...OFFLINE_CLIENT, clientId, username: undefined });
 
 export class ProvisionalDenials {
   readonly #acl: Acl;
@@ -91,7 +93,8 @@ export class ProvisionalDenials {
     const allows = (acl: Acl, who = client): boolean => acl.mayPublish(who, topic) === 'allow';
     const mayBeLifted =
       this.#mayGetOtherLogin(client) || this.#isPending('loginRules') || this.#willAllow(client, allows);
-    return mayBeLifted && this.#earlierRulesOf(client).some((acl) => allows(acl)) ? 'restart' : undefined;
+    const wasAllowed = (): boolean => this.#earlierRulesOf(client).some((acl) => allows(acl));
+    return mayBeLifted && wasAllowed() && this.#mayAllowSomeLogin(client, 'publish', topic) ? 'restart' : undefined;
   }
 
   /** Like ofPublish(), for a subscription or any of its topics. `filter` has no prefix. */
@@ -117,6 +120,17 @@ export class ProvisionalDenials {
     // Without another login, only a grant that waits again can return, and the previous rules have none of those.
     const lists = this.#mayLiftReading(client, filter) ? earlier : earlier.slice(1);
     return lists.some((before) => losesTopic(client, filter, { before, after }, mayBeLifted)) ? 'restart' : undefined;
+  }
+
+  /**
+   * Like ofSubscription(), for one that a persistent session holds. Before the first password login, a client that sends
+   * no name may not have been given its password yet, so it keeps what it would keep while offline.
+   */
+  ofStored(client: ClientIdentity, filter: string, request = { topicFilter: filter }): Awaited | undefined {
+    const { clientId, username, claimedName, peer } = client;
+    const awaitsName = !username && !claimedName && this.#acl.previous?.sentNamesOn.includes(peer.listener ?? '');
+    const isKept = awaitsName && this.ofSubscription(anonymous(clientId), filter, request) === 'restart';
+    return isKept ? 'restart' : this.ofSubscription(client, filter, request);
   }
 
   #concerns({ clientId }: ClientIdentity): boolean {
@@ -145,7 +159,24 @@ export class ProvisionalDenials {
   }
 
   #mayLiftReading(client: ClientIdentity, filter: string): boolean {
-    return this.#mayGetOtherLogin(client) || (this.#isPending('loginRules') && !this.#isDeniedByRule(client, filter));
+    const mayChange =
+      this.#mayGetOtherLogin(client) || (this.#isPending('loginRules') && !this.#isDeniedByRule(client, filter));
+    return mayChange && this.#mayAllowSomeLogin(client, 'subscribe', filter);
+  }
+
+  /** Returns false if the new rules deny all of a topic or filter to this client id, whatever its login is. */
+  #mayAllowSomeLogin({ clientId }: ClientIdentity, action: 'publish' | 'subscribe', topic: string): boolean {
+    const acl = this.#acl;
+    const configured = acl.rules.entriesOf(undefined);
+    for (const { rule } of configured) {
+      if ((rule.action !== 'all' && rule.action !== action) || (rule.clientId ?? clientId) !== clientId) continue;
+      if (!levelsMeet(widestOf(rule), topic)) continue;
+      if (rule.permission === 'allow') return true;
+      if (rule.username === undefined && typeof rule.filter === 'string' && covers(rule.filter, topic)) return false;
+    }
+    const needsNoRule = acl.defaultFor(anonymous(clientId)) === 'allow' || isOwnState(clientId, topic);
+    // Stored rules may be too many to search for each request.
+    return needsNoRule || acl.rules.size > configured.length || !acl.previous?.lacksLoginRules;
   }
 
   #isDeniedByRule(client: ClientIdentity, filter: string): boolean {

@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.js';
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import type { Acl } from './acl.js';
+import { widestOf } from './acl-rule.js';
 import type { ClientIdentity, Verdict } from './authorizer.js';
 import { OFFLINE_CLIENT } from './authorizer.js';
 
@@ -76,9 +77,14 @@ export function losesTopic(
     after.mayRead(client, topic) === 'deny' &&
     before.mayRead(client, topic) === 'allow' &&
     counts(topic);
+  const ofAnyLogin = after.rules
+    .rulesOf(undefined)
+    .map((rule) => [rule.permission, widestOf(rule)] as const)
+    .filter(([, filter]) => levelsMeet(filter, topicFilter));
   return partsOf(topicFilter).some((part) => {
     const own = ruleLists(after, client, part);
-    return someTopic(part, { own, others: [...ruleLists(before, client, part), own[0] ?? []], filters: [] }, isLost);
+    const others = [...ruleLists(before, client, part), [...(own[0] ?? []), ...ofAnyLogin]];
+    return someTopic(part, { own, others, filters: [] }, isLost);
   });
 }
 

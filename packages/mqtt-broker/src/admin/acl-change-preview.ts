@@ -78,7 +78,9 @@ export async function comparePermissions(
     const awaited =
       use.action === 'publish'
         ? provisional.ofPublish(use.client, use.topic)
-        : provisional.ofSubscription(use.client, withoutPrefix(use.topic), { topicFilter: use.topic });
+        : provisional[use.isStored ? 'ofStored' : 'ofSubscription'](use.client, withoutPrefix(use.topic), {
+            topicFilter: use.topic,
+          });
     if (awaited !== undefined) return compared.onProvisional?.(use.client, awaited);
     for (const change of changesOf(use, compared)) {
       const { clientId, action, topic, was, becomes } = change;
@@ -97,6 +99,8 @@ interface Use {
   readonly client: ClientIdentity;
   readonly action: 'publish' | 'subscribe';
   readonly topic: string;
+  /** Whether a persistent session holds this subscription. */
+  readonly isStored?: boolean;
 }
 
 /** Also yields for an idle session, so that a time slice can end. */
@@ -106,7 +110,8 @@ function* usesOf({ clock, events, sessions }: Compared, permissions: PolicyPermi
   for (const session of sessions()) {
     const client = identityOf(session);
     if (known.has(client.clientId)) known.set(client.clientId, client);
-    for (const topic of session.subscriptions.keys()) yield { client, action: 'subscribe', topic };
+    const isStored = session.lifetime === 'durable';
+    for (const topic of session.subscriptions.keys()) yield { client, action: 'subscribe', topic, isStored };
     for (const topic of permissions.publishedBy(client)) yield { client, action: 'publish', topic };
     yield;
   }

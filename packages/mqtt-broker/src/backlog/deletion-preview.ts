@@ -172,7 +172,7 @@ export class DeletionPreview {
       let isAffected = false;
       for (const one of session.subscriptions.values()) {
         // The client is disconnected, so its whole session stays.
-        if (change.after.provisional.ofSubscription(client, one.target.filter, one.record)) {
+        if (change.after.provisional.ofStored(client, one.target.filter, one.record)) {
           isAffected = false;
           break;
         }

@@ -96,6 +96,7 @@ export interface PacketHandlerOwner extends SessionPort, WaitingClient {
   resumed(): void;
   /** Called on a decoding error or protocol violation. No further input is processed. */
   refuse(error: unknown): void;
+  afterAnswering(disconnect: () => void): void;
 }
 
 /** Passes the packets of one connection to its session, in order. */
@@ -687,8 +688,18 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     const awaited = provisional?.ofPublish(this.#owner, packet.topicName);
     const why = awaited && provisional?.report(this.#owner, awaited);
     // QoS 0 is never resent, so a disconnection helps only if it renews the login.
-    if (why && (packet.qos > 0 || awaited === 'login')) this.#owner.disconnect(ReasonCode.serverBusy, 'broker', why);
+    if (why && (packet.qos > 0 || awaited === 'login')) this.#disconnectInOrder(why);
     else link.onPublish(packet, { refusal: ReasonCode.notAuthorized, reasonString }); // keeps acknowledgements in order
+  }
+
+  /** Acknowledges the earlier messages first. The client would otherwise repeat them with each attempt. */
+  #disconnectInOrder(why: string | undefined): void {
+    const owner = this.#owner;
+    this.#isDiscarding = true;
+    // afterAnswering() may resume the decoder, which is still running.
+    this.#deps.clock.setImmediate(() => {
+      if (this.link !== undefined) owner.afterAnswering(() => owner.disconnect(ReasonCode.serverBusy, 'broker', why));
+    });
   }
 
   #reasonStringOf(denied: DeniedRequest): string | undefined {
@@ -769,7 +780,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       const awaited = provisional?.ofSubscription(this.#owner, withoutPrefix(request.topicFilter), request);
       if (awaited === undefined) continue;
       this.hasUndecidedSubscribe = true;
-      this.#owner.disconnect(ReasonCode.serverBusy, 'broker', provisional?.report(this.#owner, awaited));
+      this.#disconnectInOrder(provisional?.report(this.#owner, awaited));
       return;
     }
     const refused = judged.filter(({ answer }) => answer !== 'allow');

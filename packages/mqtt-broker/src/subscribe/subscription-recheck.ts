@@ -374,7 +374,10 @@ export class SubscriptionRecheck {
     for (const topicFilter of topicFilters) {
       const held = session.subscriptions.get(topicFilter);
       if (held === undefined) continue;
-      const awaited = permissions.provisional?.ofSubscription(port, held.target.filter, held.record);
+      const awaited =
+        session.lifetime === 'durable'
+          ? permissions.provisional?.ofStored(port, held.target.filter, held.record)
+          : permissions.provisional?.ofSubscription(port, held.target.filter, held.record);
       if (awaited !== undefined) {
         Object.assign(outcome, { isUndecided: true, whyKept: permissions.provisional?.report(port, awaited) });
         break;

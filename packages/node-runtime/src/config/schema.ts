@@ -352,6 +352,7 @@ interface PreviousRules extends RuleList {
   readonly unconfirmedDefault?: RuleList['default'] | undefined;
   readonly sentNamesOn: readonly string[];
   readonly pending: readonly ('names' | 'anonymous' | 'sentNames' | 'loginRules' | 'parts')[];
+  readonly lacksLoginRules?: boolean;
   readonly granted: readonly (RuleList & { readonly except: readonly string[] })[];
 }
 

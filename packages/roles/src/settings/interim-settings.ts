@@ -98,7 +98,8 @@ function interimRules(
       users.every((name) => one.except.includes(name)) && (!unconfirmedDefault || one.default === confirmed.default);
     granted = [...granted.filter((one) => !isReplaced(one)), { ...confirmed, except: users }].slice(-GRANTED_MAX);
   }
-  return { ...next, previous: { ...old, users, unconfirmedDefault, sentNamesOn, pending, granted } };
+  const lacksLoginRules = (after.mqtt.auth.jwt.acl_claim ?? after.mqtt.auth.http.acl_field) === undefined;
+  return { ...next, previous: { ...old, users, unconfirmedDefault, sentNamesOn, pending, lacksLoginRules, granted } };
 }
 
 const rulesOf = ({ rules, default: byDefault }: RuleList): RuleList => ({ rules, default: byDefault });
