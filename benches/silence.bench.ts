@@ -2,9 +2,9 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { DAY } from '../packages/mqtt-broker/src/silence/topic-history.js';
-import { TOPICS_MAX, TopicTable } from '../packages/mqtt-broker/src/silence/topic-table.js';
-import { limitLookup, resolveWatchRules } from '../packages/mqtt-broker/src/silence/watch-rules.js';
+import { DAY } from '../packages/mqtt-broker/src/publishing/silence/topic-history.js';
+import { TOPICS_MAX, TopicTable } from '../packages/mqtt-broker/src/publishing/silence/topic-table.js';
+import { limitLookup, resolveWatchRules } from '../packages/mqtt-broker/src/publishing/silence/watch-rules.js';
 import { compareInstructions } from './instructions.js';
 import type { BenchContext, Report } from './section.js';
 

@@ -5,7 +5,7 @@ import { normalize, resolve } from 'node:path';
 
 /** The files behind import() that need the broker. */
 const SEPARATE = [
-  'roles/src/start/config-check.ts',
+  'roles/src/start/configuration/config-check.ts',
   'mosquitto-import/src/import-command.ts',
   'mosquitto-import/src/import-bridges.ts',
   'admin/src/cli/backup-handlers.ts',
@@ -21,9 +21,9 @@ const MODULE = 'broker-commands';
  * access rules, bans, losses and the broker list), with their parsers and errors.
  */
 const RECORDS = [
-  /^(access|metadata|losses)\//,
+  /^(access|storage\/metadata|storage\/losses)\//,
   /^protocol\/(errors|reason-codes|topic-filter|config-entry-parser|replay-position-parser|bridge-session-interface)\.ts$/,
-  /^(cluster\/broker-list|session\/json-field-validators|transport\/(transport|trusted-address-set))\.ts$/,
+  /^(cluster\/broker-list|sessions\/state\/json-field-validators|network\/transport\/(transport|trusted-address-set))\.ts$/,
 ];
 
 /** esbuild writes a file for each import(). A require() is just as lazy, and stays in the program. */

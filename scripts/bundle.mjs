@@ -91,7 +91,7 @@ if (isSplit) assertNoBroker(`dist/${app}.mjs`, metafile.outputs);
 for (const file of Object.keys(metafile.outputs)) if (file.endsWith('.mjs')) assertNarrow(file);
 
 // Servers with a broker spawn this program for mqtt.processes.
-if (isShared) await buildBeside('packages/mqtt-broker/src/processes/main.ts', 'dist/listener-process.mjs');
+if (isShared) await buildBeside('packages/mqtt-broker/src/network/processes/main.ts', 'dist/listener-process.mjs');
 if (app === 'broker-only')
   writeFileSync('dist/broker-only.mjs', `${SELECTED} = 'broker-only';\nawait import('./robust-server.mjs');\n`);
 

@@ -1,5 +1,5 @@
 // A standalone broker is a cluster of one, so the tests of a single broker must also pass beside two idle peers
-// (test/peers). The stage `packages` runs them a second time that way; by hand:
+// (test/support/peers). The stage `packages` runs them a second time that way; by hand:
 //
 //   node ../../scripts/jest.mjs --config jest.peers.config.mjs wills
 //
@@ -12,18 +12,18 @@ const USES_FIXTURE = /\b(TestBroker\.start|useEngine|new EngineFixture)\(/;
 const OPTS_OUT = /^\/\/ \[alone: .+\]$/m;
 /** These test transports, authentication and logging, where a peer changes no code path. */
 const BEFORE_ROUTING = [
-  'access',
-  'acl-change-preview',
-  'application-transports',
-  'attacks',
-  'authentication-failures',
-  'client-log',
-  'enhanced-auth',
-  'http-authorizer',
-  'listeners',
-  'liveness',
-  'protocol-checks',
-  'short-forms',
+  'access/access',
+  'access/acl-change-preview',
+  'access/authentication-failures',
+  'access/enhanced-auth',
+  'access/http-authorizer',
+  'api/short-forms',
+  'diagnostics/client-log',
+  'limits/attacks',
+  'network/application-transports',
+  'network/listeners',
+  'network/liveness',
+  'protocol/protocol-checks',
 ].map((name) => `test/${name}.test.ts`);
 
 export const paths = ['src', 'test']
@@ -42,5 +42,5 @@ export default {
   displayName: 'beside peers',
   testMatch: paths.map((path) => `<rootDir>/${path}`),
   testNamePattern: '^(?!.*\\[alone: )',
-  setupFilesAfterEnv: [fileURLToPath(new URL('test/peers/setup.ts', import.meta.url))],
+  setupFilesAfterEnv: [fileURLToPath(new URL('test/support/peers/setup.ts', import.meta.url))],
 };

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 /** Where the version is written outside the workspace's packages: a file, and the text that precedes the version. */
 const VERSION_MENTIONS = {
   'package.json': /"version": "/,
-  'packages/mqtt-broker/src/broker-version.ts': /BROKER_VERSION = '/,
+  'packages/mqtt-broker/src/api/sys/broker-version.ts': /BROKER_VERSION = '/,
   'packages/mqtt-broker/api-report.md': /BROKER_VERSION = "/,
   'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
 };

@@ -21,7 +21,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import kafkajs from 'kafkajs';
-import { type Authority, newAuthority, toFiles } from '../../mqtt-broker/test/test-certificates.js';
+import { type Authority, newAuthority, toFiles } from '../../mqtt-broker/test/support/test-certificates.js';
 import { skipAloud } from '../../storage-adapter/test/servers.js';
 import { type KafkaNode, startKafkaNode } from '../src/index.js';
 import type { KafkaNodeOptions } from '../src/kafka-node.js';

@@ -5,15 +5,15 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { AedesOptions as LibraryOptions } from 'aedes';
-import { BrokerAedes } from './aedes/broker-aedes.js';
-import { type AedesCluster, openClusterPort } from './aedes/cluster-option.js';
-import { asError, type Done } from './aedes/default-handlers.js';
-import type { HandlerOptions, LibraryHandlerOptions } from './aedes/handler-types.js';
-import { ignoredOptions, limitsOf, splitOptions } from './aedes/option-conversion.js';
+import { BrokerAedes } from './api/aedes/broker-aedes.js';
+import { type AedesCluster, openClusterPort } from './api/aedes/cluster-option.js';
+import { asError, type Done } from './api/aedes/default-handlers.js';
+import type { HandlerOptions, LibraryHandlerOptions } from './api/aedes/handler-types.js';
+import { ignoredOptions, limitsOf, splitOptions } from './api/aedes/option-conversion.js';
+import { defaultLogger, loggerOf } from './api/options/logger-adapter.js';
 import type { Broker } from './broker.js';
+import type { CreateBrokerOptions } from './composition-root/create-broker-options.js';
 import { createBroker } from './create-broker.js';
-import type { CreateBrokerOptions } from './create-broker-options.js';
-import { defaultLogger, loggerOf } from './logger-adapter.js';
 
 export type {
   AedesPublishPacket,
@@ -31,11 +31,11 @@ export type {
   Subscriptions,
   UnsubscribePacket,
 } from 'aedes';
-export type { AedesHost, BrokerAedes, PacketListener } from './aedes/broker-aedes.js';
-export type { Client, ClientOwner, SubscribeInput, TopicFilterInput, UnsubscribeInput } from './aedes/client.js';
-export type { AedesCluster } from './aedes/cluster-option.js';
-export type { Done, Handlers } from './aedes/default-handlers.js';
-export { type AedesEvents, AuthErrorCode } from './aedes/events.js';
+export type { AedesHost, BrokerAedes, PacketListener } from './api/aedes/broker-aedes.js';
+export type { Client, ClientOwner, SubscribeInput, TopicFilterInput, UnsubscribeInput } from './api/aedes/client.js';
+export type { AedesCluster } from './api/aedes/cluster-option.js';
+export type { Done, Handlers } from './api/aedes/default-handlers.js';
+export { type AedesEvents, AuthErrorCode } from './api/aedes/events.js';
 export type {
   AuthenticateHandler,
   AuthorizeForwardHandler,
@@ -48,8 +48,8 @@ export type {
   PreConnectHandler,
   PublishedHandler,
   WithClient,
-} from './aedes/handler-types.js';
-export type { PublishInput } from './aedes/packet-conversion.js';
+} from './api/aedes/handler-types.js';
+export type { PublishInput } from './api/aedes/packet-conversion.js';
 
 /**
  * The options of aedes 1.x and those of createBroker(). If both apply, those of createBroker() take precedence. Set

@@ -22,40 +22,48 @@ import type { AccessDifferences } from './access/peer-access.js';
 import { identityOf } from './access/policy-permissions.js';
 import type { Awaited } from './access/provisional-denials.js';
 import type { ListenerRevocations } from './access/revocation-tracker.js';
-import type { PermissionChanges } from './admin/acl-change-preview.js';
-import type { EngineQueries } from './admin/engine-queries.js';
-import type { QueueAdmin } from './admin/queue-admin.js';
-import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
-import type { PreviewedDeletion } from './backlog/deletion-preview.js';
-import { checkClient, checkDrainOptions, checkTransport } from './broker-arguments.js';
-import { BROKER_VERSION } from './broker-version.js';
+import { type BrokerAedes, hostedAedes } from './api/aedes/broker-aedes.js';
+import { checkClient, checkDrainOptions, checkTransport } from './api/in-process/broker-arguments.js';
+import type { InProcessPubSub } from './api/in-process/in-process-pubsub.js';
+import { registerClusterMetrics } from './api/metrics/cluster-metrics.js';
+import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './api/metrics/metrics.js';
+import { registerShareGroupMetrics } from './api/metrics/share-group-metrics.js';
+import {
+  connectionLimits,
+  type LimitOptions,
+  type ResolvedBrokerOptions,
+  resolveLimits,
+} from './api/options/options.js';
+import type { BrokerNumbers } from './api/sys/broker-stats.js';
+import { BROKER_VERSION } from './api/sys/broker-version.js';
+import { SysTopics } from './api/sys/sys-topics.js';
+import { WorkerHost } from './api/workers/worker-host.js';
+import { WorkerSet } from './api/workers/worker-set.js';
+import type { QueueWorker, WorkHandler, WorkOptions } from './api/workers/worker-types.js';
 import type { Feature } from './cluster/broker-list.js';
-import { registerClusterMetrics } from './cluster-metrics.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
 import type { ClientReader } from './connection/client-reader.js';
 import { Connection } from './connection/connection.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
 import { excludeOnChange } from './connection/disconnect-revoked-clients.js';
-import type { HookRunnerDeps } from './connection/hook-runner.js';
-import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge-connection.js';
-import { createReaders, type Readers } from './connection/readers.js';
-import { isRedirect, type Redirect } from './connection/server-redirect.js';
-import type { MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import {
   type DrainOptions,
   drainBroker,
   type PeerAvailability,
   type RebalanceOptions,
   rebalanceClients,
-} from './drain.js';
-import type { Engine } from './engine.js';
+} from './connection/drain.js';
+import type { HookRunnerDeps } from './connection/hook-runner.js';
+import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge-connection.js';
+import { createReaders, type Readers } from './connection/readers.js';
+import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type {
   BrokerClusterStatus,
   EngineStats,
   MessageShardControl,
   StreamControl,
-} from './engine-api/engine-contract.js';
-import type { InProcessPubSub } from './in-process-pubsub.js';
+} from './engine/contract/engine-contract.js';
+import type { Engine } from './engine.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName } from './limits/limit-violation-reporter.js';
 import { LoginAllowance } from './limits/login-pacer.js';
@@ -64,30 +72,27 @@ import type { ProtocolCheck } from './limits/protocol-checks.js';
 import { type Quota, type QuotaOptions, resolveQuotas } from './limits/quota-options.js';
 import type { AccountQuery, QuotaTable } from './limits/quota-table.js';
 import { refusalLog } from './limits/refused-connection-log.js';
-import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './metrics.js';
-import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
+import { type AttachOptions, attachTo, type WebServer } from './network/transport/attach-websocket.js';
+import { transportOf } from './network/transport/duplex-stream-adapter.js';
+import type { Listener, OpenListener, OpenListenerDeps } from './network/transport/listener-interface.js';
+import type { ResolvedListener } from './network/transport/listener-options.js';
+import { SharedPortDetector } from './network/transport/shared-port-detector.js';
+import { StreamTransport } from './network/transport/stream-transport.js';
+import { ThrottleReporter } from './network/transport/throttle-reporter.js';
+import type { ClientTransport, PeerAddress } from './network/transport/transport.js';
+import type { PermissionChanges } from './operations/admin/acl-change-preview.js';
+import type { EngineQueries } from './operations/admin/engine-queries.js';
+import type { QueueAdmin } from './operations/admin/queue-admin.js';
+import type { PreviewedDeletion } from './operations/backlog/deletion-preview.js';
 import type { ApplicationMessage } from './protocol/application-message.js';
 import { bridgedTopicOf, originalTopicOf } from './protocol/dead-letter-format.js';
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import { check, checkStrings, MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
-import type { QueueOptions, ShareGroupPolicy } from './routing/share-group-policy.js';
-import { registerShareGroupMetrics } from './share-group-metrics.js';
-import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
-import type { BrokerNumbers } from './sys/broker-stats.js';
-import { SysTopics } from './sys/sys-topics.js';
-import { type AttachOptions, attachTo, type WebServer } from './transport/attach-websocket.js';
-import { transportOf } from './transport/duplex-stream-adapter.js';
-import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener-interface.js';
-import type { ResolvedListener } from './transport/listener-options.js';
-import { SharedPortDetector } from './transport/shared-port-detector.js';
-import { StreamTransport } from './transport/stream-transport.js';
-import { ThrottleReporter } from './transport/throttle-reporter.js';
-import type { ClientTransport, PeerAddress } from './transport/transport.js';
-import type { Retention } from './uptime/retention-settings.js';
-import { WorkerHost } from './workers/worker-host.js';
-import { WorkerSet } from './workers/worker-set.js';
-import type { QueueWorker, WorkHandler, WorkOptions } from './workers/worker-types.js';
+import type { ConsumeOptions, StreamMessage } from './publishing/streams/in-process-consumers.js';
+import type { MessageListener, SubscriptionScope } from './sessions/delivery/in-process-message-types.js';
+import type { QueueOptions, ShareGroupPolicy } from './sessions/routing/share-group-policy.js';
+import type { Retention } from './storage/uptime/retention-settings.js';
 
 /** @internal Without `name`, `rules` replace the configured rules. */
 interface RuleChange {

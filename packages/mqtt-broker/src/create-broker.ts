@@ -1,9 +1,9 @@
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Broker } from './broker.js';
+import type { CreateBrokerOptions } from './composition-root/create-broker-options.js';
+import { openStores } from './composition-root/default-stores.js';
+import { resolveCreateOptions } from './composition-root/resolve-create-options.js';
 import { startBroker } from './composition-root/start-broker.js';
-import type { CreateBrokerOptions } from './create-broker-options.js';
-import { openStores } from './default-stores.js';
-import { resolveCreateOptions } from './resolve-create-options.js';
 
 /**
  * Starts a broker embedded in an application:

@@ -1,40 +1,45 @@
 // The session engine: MQTT semantics on top of storage and metadata, independently of sockets. It implements the
-// interface in engine-api/ with the components that composition-root/ creates and closes.
+// interface in engine/contract/ with the components that composition-root/ creates and closes.
 
-import type { EngineQueries } from './admin/engine-queries.js';
 import { type Feature, type ListedBroker, supportsFeature } from './cluster/broker-list.js';
 import type { ClusterFacade } from './cluster/cluster-facade.js';
-import type { DelayedPublisher } from './delayed/delayed-publisher.js';
-import type { DelayedStore } from './delayed/delayed-store.js';
-import type { DeliveryStats } from './delivery/delivery-stats.js';
-import type { QueueMemoryBudget } from './delivery/queue-memory-budget.js';
-import { QUEUE_MEMBER } from './delivery/share-group-member.js';
-import type { EngineStats, MessageShardControl, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
+import type {
+  EngineStats,
+  MessageShardControl,
+  SessionEngine,
+  StreamControl,
+} from './engine/contract/engine-contract.js';
+import type { ConnectCoordinator } from './engine/session-lifecycle/connect-coordinator.js';
+import type { MetadataWriteTimeout } from './engine/session-lifecycle/metadata-write-timeout.js';
+import type { OrphanSessionAdoption } from './engine/session-lifecycle/migration/orphan-session-adoption.js';
+import type { SessionLifecycle } from './engine/session-lifecycle/session-lifecycle.js';
+import type { SessionRegistry } from './engine/session-lifecycle/session-registry.js';
+import type { ShutdownWills } from './engine/session-lifecycle/shutdown-wills.js';
+import type { StreamChanges } from './engine/shard-lifecycle/stream-changes.js';
+import type { SubscriptionRecheck } from './engine/subscribe/subscription-recheck.js';
 import { pauseCounts } from './limits/backpressure-gate.js';
-import type { RecordCounter } from './log/record-counter.js';
-import type { DataLossReporter } from './losses/data-loss-reporter.js';
-import type { DiscardRecorder } from './losses/discard-recorder.js';
+import type { EngineQueries } from './operations/admin/engine-queries.js';
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
-import type { Dispatcher } from './publish/dispatcher.js';
-import type { PublishPath } from './publish/publish-path.js';
-import type { RetainedStore } from './retained/retained-store.js';
-import type { CursorCommitter } from './session/cursor-committer.js';
-import type { SessionIndex } from './session/subscription-index-types.js';
-import type { ConnectCoordinator } from './session-lifecycle/connect-coordinator.js';
-import type { MetadataWriteTimeout } from './session-lifecycle/metadata-write-timeout.js';
-import type { OrphanSessionAdoption } from './session-lifecycle/migration/orphan-session-adoption.js';
-import type { SessionLifecycle } from './session-lifecycle/session-lifecycle.js';
-import type { SessionRegistry } from './session-lifecycle/session-registry.js';
-import type { ShutdownWills } from './session-lifecycle/shutdown-wills.js';
-import type { StreamChanges } from './shard-lifecycle/stream-changes.js';
-import type { GroupCoordinator } from './shared-subscriptions/group-coordinator.js';
-import type { WorkerRegistry } from './shared-subscriptions/worker-registry.js';
-import type { SilenceWatch } from './silence/silence-watch.js';
-import type { InProcessConsumers } from './streams/in-process-consumers.js';
-import type { ReplaySubscriptions } from './streams/replay-subscriptions.js';
-import type { StreamReader } from './streams/stream-reader.js';
-import type { SubscriptionRecheck } from './subscribe/subscription-recheck.js';
-import type { Retention } from './uptime/retention-settings.js';
+import type { DelayedPublisher } from './publishing/delayed/delayed-publisher.js';
+import type { DelayedStore } from './publishing/delayed/delayed-store.js';
+import type { Dispatcher } from './publishing/publish/dispatcher.js';
+import type { PublishPath } from './publishing/publish/publish-path.js';
+import type { RetainedStore } from './publishing/retained/retained-store.js';
+import type { SilenceWatch } from './publishing/silence/silence-watch.js';
+import type { InProcessConsumers } from './publishing/streams/in-process-consumers.js';
+import type { ReplaySubscriptions } from './publishing/streams/replay-subscriptions.js';
+import type { StreamReader } from './publishing/streams/stream-reader.js';
+import type { DeliveryStats } from './sessions/delivery/delivery-stats.js';
+import type { QueueMemoryBudget } from './sessions/delivery/queue-memory-budget.js';
+import { QUEUE_MEMBER } from './sessions/delivery/share-group-member.js';
+import type { CursorCommitter } from './sessions/state/cursor-committer.js';
+import type { SessionIndex } from './sessions/state/subscription-index-types.js';
+import type { GroupCoordinator } from './share-groups/coordinator/group-coordinator.js';
+import type { WorkerRegistry } from './share-groups/coordinator/worker-registry.js';
+import type { RecordCounter } from './storage/log/record-counter.js';
+import type { DataLossReporter } from './storage/losses/data-loss-reporter.js';
+import type { DiscardRecorder } from './storage/losses/discard-recorder.js';
+import type { Retention } from './storage/uptime/retention-settings.js';
 
 interface EngineDeps {
   readonly delayMaxSeconds: number;

@@ -11,16 +11,10 @@ export type { AuthenticateHook, AuthenticateHookResult, AuthenticatorHook } from
 export type { Authorizer, ClientIdentity, Decision, Verdict } from './access/authorizer.js';
 export type { CertificateName } from './access/certificate-authenticator.js';
 export { hashPassword } from './access/password-hash.js';
-export type { PermissionChange, PermissionChanges, PermissionLevel } from './admin/acl-change-preview.js';
-export type { ClientReport, ClientState, ClientsQuery } from './admin/client-status-queries.js';
-export type { EngineQueries } from './admin/engine-queries.js';
-export type { QueueAdmin, QueueStatus } from './admin/queue-admin.js';
-export type { RewindOptions, RewindRefusal, RewindReport, RewindResult } from './admin/rewind-client.js';
-export type { JobCounts, ShareGroupAdmin, ShareGroupQuery, ShareGroupStatus } from './admin/share-group-admin.js';
 export {
   /** @deprecated Import it from the `internal` entry point. */
   installPlugins,
-} from './aedes/plugin-chaining.js';
+} from './api/aedes/plugin-chaining.js';
 export {
   /** @deprecated Import it from the `internal` entry point. */
   currentPlugin,
@@ -28,7 +22,21 @@ export {
   passedErrors,
   /** @deprecated Import it from the `internal` entry point. */
   runAsPlugin,
-} from './aedes/plugin-context.js';
+} from './api/aedes/plugin-context.js';
+/** @internal */
+export { type CheckBrokerDeps, checkBroker } from './api/options/check-broker-options.js';
+export type { BrokerLogger } from './api/options/logger-adapter.js';
+export type { BrokerOptions, LimitOptions, ListenerOptions } from './api/options/options.js';
+export {
+  /** @deprecated Import it from the `internal` entry point. */
+  type BrokerSettings,
+  /** @deprecated Import it from the `internal` entry point. */
+  CHANGEABLE_SETTINGS,
+  /** @deprecated Import it from the `internal` entry point. */
+  optionsFromSettings,
+} from './api/options/options-from-settings.js';
+export { PermanentJobError } from './api/workers/permanent-job-error.js';
+export type { QueueWorker, WorkContext, WorkHandler, WorkMessage, WorkOptions } from './api/workers/worker-types.js';
 export type {
   Broker,
   Broker as RunningBroker,
@@ -36,8 +44,6 @@ export type {
   QuotaReconfiguration,
   Reconfiguration,
 } from './broker.js';
-/** @internal */
-export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
 export type {
   BrokerClusterOptions,
@@ -48,6 +54,7 @@ export type {
 export type { BrokerDialer } from './cluster/peer-connection.js';
 export type { MessageShardsStatus } from './cluster/shard-count-plan.js';
 export type { StreamsStatus } from './cluster/stream-status.js';
+export type { CreateBrokerOptions } from './composition-root/create-broker-options.js';
 export type { StartBrokerDeps } from './composition-root/start-broker.js';
 export { startBroker } from './composition-root/start-broker.js';
 export type { DryRunRequest, DryRunResult } from './connection/authorization-dry-run.js';
@@ -69,35 +76,53 @@ export type {
 } from './connection/broker-hooks.js';
 /** @internal */
 export type { ClientReader, MessageFilter, ReaderLogin } from './connection/client-reader.js';
+export type { DrainOptions, RebalanceOptions } from './connection/drain.js';
 /** @internal */
 export type { Readers } from './connection/readers.js';
 export type { Redirect, RedirectHook } from './connection/server-redirect.js';
 export { createBroker } from './create-broker.js';
-export type { CreateBrokerOptions } from './create-broker-options.js';
-export type { DeadLetterCount } from './dead-letters/dead-letter-resender.js';
-export type {
-  DeadLetter,
-  DeadLetterPage,
-  DeadLetterQuery,
-  DeadLetterResult,
-  DeadLetterSelection,
-} from './dead-letters/dead-letter-types.js';
-export type {
-  DeliveredMessage,
-  LocalMessage,
-  MessageListener,
-  SubscriptionScope,
-} from './delivery/in-process-message-types.js';
-export type { DrainOptions, RebalanceOptions } from './drain.js';
 export type {
   BrokerClusterStatus,
   EngineStats,
   MessageShardControl,
   StreamControl,
-} from './engine-api/engine-contract.js';
-export type { EngineOptions } from './engine-api/engine-options.js';
+} from './engine/contract/engine-contract.js';
+export type { EngineOptions } from './engine/contract/engine-options.js';
+export type { ConnectLimit, RefusalCause } from './limits/connect-refusal.js';
+export type { FlappingOptions } from './limits/flap-detector.js';
+export type { LimitName } from './limits/limit-violation-reporter.js';
+export type { MemoryPressure } from './limits/memory-admission.js';
+export type { CheckOptions, ProtocolCheck } from './limits/protocol-checks.js';
+export type { QuotaOptions } from './limits/quota-options.js';
+export type { AttachOptions, WebServer } from './network/transport/attach-websocket.js';
+export type {
+  CommonListenerOptions,
+  ListenerAuth,
+  QuicListenerOptions,
+  TcpListenerOptions,
+  WebSocketListenerOptions,
+} from './network/transport/listener-options.js';
+export type { TlsOptions } from './network/transport/tls-credentials.js';
+export type {
+  ClientTransport,
+  Liveness,
+  PeerAddress,
+  PeerCertificate,
+  TransportReceiver,
+} from './network/transport/transport.js';
+export type { PermissionChange, PermissionChanges, PermissionLevel } from './operations/admin/acl-change-preview.js';
+export type { ClientReport, ClientState, ClientsQuery } from './operations/admin/client-status-queries.js';
+export type { EngineQueries } from './operations/admin/engine-queries.js';
+export type { QueueAdmin, QueueStatus } from './operations/admin/queue-admin.js';
+export type { RewindOptions, RewindRefusal, RewindReport, RewindResult } from './operations/admin/rewind-client.js';
+export type {
+  JobCounts,
+  ShareGroupAdmin,
+  ShareGroupQuery,
+  ShareGroupStatus,
+} from './operations/admin/share-group-admin.js';
 /** @internal */
-export type { Finding } from './import/findings.js';
+export type { Finding } from './operations/import/findings.js';
 /** @internal */
 export type {
   ImportSource,
@@ -105,32 +130,9 @@ export type {
   SourceMessage,
   SourceSession,
   SourceSubscription,
-} from './import/import-source.js';
+} from './operations/import/import-source.js';
 /** @internal */
-export type { ImportStores } from './import/write-import.js';
-export type { ConnectLimit, RefusalCause } from './limits/connect-refusal.js';
-export type { FlappingOptions } from './limits/flap-detector.js';
-export type { LimitName } from './limits/limit-violation-reporter.js';
-export type { MemoryPressure } from './limits/memory-admission.js';
-export type { CheckOptions, ProtocolCheck } from './limits/protocol-checks.js';
-export type { QuotaOptions } from './limits/quota-options.js';
-/** @internal */
-export type { InspectedMessage } from './log/message-inspection.js';
-export type { StreamSet } from './log/message-shards.js';
-export type { StorageRule } from './log/storage-rules.js';
-export type { ResolvedStreamPolicy, StreamPolicy } from './log/stream-config-parser.js';
-export type { ActiveStream } from './log/stream-shards.js';
-export type { BrokerLogger } from './logger-adapter.js';
-export type { Discard, DiscardCause } from './losses/discard.js';
-export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
-export {
-  /** @deprecated Import it from the `internal` entry point. */
-  type BrokerSettings,
-  /** @deprecated Import it from the `internal` entry point. */
-  CHANGEABLE_SETTINGS,
-  /** @deprecated Import it from the `internal` entry point. */
-  optionsFromSettings,
-} from './options-from-settings.js';
+export type { ImportStores } from './operations/import/write-import.js';
 /** @internal */
 export { type ImportOptions, type PlannedImport, planImport } from './plan-import.js';
 export type {
@@ -152,29 +154,38 @@ export type {
   Will,
 } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
-export type { AckStats } from './publish/ack-latency.js';
-export type { QueueDeclaration, QueueOptions, ShareGroupPolicy } from './routing/share-group-policy.js';
-export type { ShareStrategyName } from './routing/share-strategy.js';
+export type { AckStats } from './publishing/publish/ack-latency.js';
 /** @internal */
-export type { SilenceAlarm, SilenceCounts, SilenceReport, SilentTopic } from './silence/silence-report.js';
-export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
+export type { SilenceAlarm, SilenceCounts, SilenceReport, SilentTopic } from './publishing/silence/silence-report.js';
+export type { ConsumeOptions, StreamMessage } from './publishing/streams/in-process-consumers.js';
 /** @internal */
-export type { StreamBounds, StreamInfo, StreamPage, StreamReader, StreamRecord } from './streams/stream-reader.js';
-export type { AttachOptions, WebServer } from './transport/attach-websocket.js';
 export type {
-  CommonListenerOptions,
-  ListenerAuth,
-  QuicListenerOptions,
-  TcpListenerOptions,
-  WebSocketListenerOptions,
-} from './transport/listener-options.js';
-export type { TlsOptions } from './transport/tls-credentials.js';
+  StreamBounds,
+  StreamInfo,
+  StreamPage,
+  StreamReader,
+  StreamRecord,
+} from './publishing/streams/stream-reader.js';
 export type {
-  ClientTransport,
-  Liveness,
-  PeerAddress,
-  PeerCertificate,
-  TransportReceiver,
-} from './transport/transport.js';
-export { PermanentJobError } from './workers/permanent-job-error.js';
-export type { QueueWorker, WorkContext, WorkHandler, WorkMessage, WorkOptions } from './workers/worker-types.js';
+  DeliveredMessage,
+  LocalMessage,
+  MessageListener,
+  SubscriptionScope,
+} from './sessions/delivery/in-process-message-types.js';
+export type { QueueDeclaration, QueueOptions, ShareGroupPolicy } from './sessions/routing/share-group-policy.js';
+export type { ShareStrategyName } from './sessions/routing/share-strategy.js';
+export type { DeadLetterCount } from './share-groups/dead-letters/dead-letter-resender.js';
+export type {
+  DeadLetter,
+  DeadLetterPage,
+  DeadLetterQuery,
+  DeadLetterResult,
+  DeadLetterSelection,
+} from './share-groups/dead-letters/dead-letter-types.js';
+/** @internal */
+export type { InspectedMessage } from './storage/log/message-inspection.js';
+export type { StreamSet } from './storage/log/message-shards.js';
+export type { StorageRule } from './storage/log/storage-rules.js';
+export type { ResolvedStreamPolicy, StreamPolicy } from './storage/log/stream-config-parser.js';
+export type { ActiveStream } from './storage/log/stream-shards.js';
+export type { Discard, DiscardCause } from './storage/losses/discard.js';

@@ -1,9 +1,9 @@
 // Imports the sessions, queued messages and retained messages of another broker into empty stores.
 
-import { createPlan, type ImportReport } from './import/import-plan.js';
-import type { ImportSource } from './import/import-source.js';
-import { type ImportStores, writeImport } from './import/write-import.js';
-import { type BrokerOptions, resolveBrokerOptions } from './options.js';
+import { type BrokerOptions, resolveBrokerOptions } from './api/options/options.js';
+import { createPlan, type ImportReport } from './operations/import/import-plan.js';
+import type { ImportSource } from './operations/import/import-source.js';
+import { type ImportStores, writeImport } from './operations/import/write-import.js';
 
 export interface ImportOptions extends Pick<BrokerOptions, 'engine' | 'limits'> {
   /** Maps the client id of a bridge on the source broker to the bridge that takes over its queue. */

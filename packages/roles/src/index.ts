@@ -96,20 +96,20 @@ export {
   storeRevision,
   withCurrentRevision,
 } from './settings/stored-settings.js';
-export { admitNode } from './start/admission.js';
-export { checkBridges } from './start/bridge-role.js';
-export { serveClients } from './start/broker-role.js';
-export { brokerProblems, checkConfig } from './start/config-check.js';
-export { configuredQuotas } from './start/configured-quotas.js';
-export { JournalNodeCache } from './start/journal-node-cache.js';
-export { startJournalRole } from './start/journal-role.js';
-export { detectJournalFiles, runsJournal, warnOfMessages } from './start/leftover-replicas.js';
-export { storesMessages } from './start/message-storage-location.js';
-export { connectMetaRole, metaHint, startMetaRole } from './start/meta-role.js';
-export { reportReady, startGrpc, startRegistration } from './start/node-startup.js';
-export { localHandlers, summaryOf } from './start/peer-request-handlers.js';
-export { configuredQueues, effectiveStreams } from './start/queues-and-streams.js';
-export { hasDashboard } from './start/startup-banner.js';
+export { checkBridges } from './start/bridges/bridge-role.js';
+export { serveClients } from './start/broker/broker-role.js';
+export { brokerProblems, checkConfig } from './start/configuration/config-check.js';
+export { configuredQuotas } from './start/configuration/configured-quotas.js';
+export { configuredQueues, effectiveStreams } from './start/configuration/queues-and-streams.js';
+export { admitNode } from './start/meta/admission.js';
+export { connectMetaRole, metaHint, startMetaRole } from './start/meta/meta-role.js';
+export { reportReady, startGrpc, startRegistration } from './start/registration/node-startup.js';
+export { localHandlers, summaryOf } from './start/registration/peer-request-handlers.js';
+export { hasDashboard } from './start/registration/startup-banner.js';
+export { JournalNodeCache } from './start/storage/journal-node-cache.js';
+export { startJournalRole } from './start/storage/journal-role.js';
+export { detectJournalFiles, runsJournal, warnOfMessages } from './start/storage/leftover-replicas.js';
+export { storesMessages } from './start/storage/message-storage-location.js';
 export {
   countReplicas,
   mostMissingFirst,

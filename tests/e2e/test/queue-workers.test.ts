@@ -80,7 +80,7 @@ it.concurrent('The MQTT.js worker loses no job to a kill, a stop, a failure or a
   exercise([process.execPath, '--input-type=module', '-e', readFileSync(join(EXAMPLE, 'worker.mjs'), 'utf8')]));
 
 it.concurrent("The client's worker loses no job to a kill, a stop, a failure or a server restart", () => {
-  const library = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/client/index.js')).href;
+  const library = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/api/client/index.js')).href;
   const source = readFileSync(join(EXAMPLE, 'client-worker.mjs'), 'utf8').replace('robustmq/client', library);
   return exercise([process.execPath, '--input-type=module', '-e', source]);
 });

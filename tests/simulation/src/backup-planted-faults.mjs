@@ -55,7 +55,7 @@ export const BACKUP_PLANTED_FAULTS = [
     name: 'stale-packet-ids',
     from: 6,
     what: 'a packet id from before the restore suppresses messages like any other',
-    file: 'packages/mqtt-broker/src/session/incoming-packets.ts',
+    file: 'packages/mqtt-broker/src/sessions/state/incoming-packets.ts',
     changes: [['predatesRestore ? !(dup && isSame) : !(dup || isSame)', '!(dup || isSame)']],
   },
 ];

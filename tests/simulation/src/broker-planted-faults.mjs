@@ -8,14 +8,14 @@ export const BROKER_PLANTED_FAULTS = [
   {
     name: 'loses-cut-frames',
     what: 'the server drops the start of a frame that a listener process has sent in two chunks',
-    file: `${BROKER}/processes/ipc-frames.ts`,
+    file: `${BROKER}/network/processes/ipc-frames.ts`,
     changes: [['if (at < chunk.length) this.#rest = chunk.subarray(at);', '']],
   },
   {
     name: 'acknowledges-before-stored',
     what: 'a message is acknowledged while its append is in flight',
     from: 3,
-    file: `${BROKER}/publish/publish-path.ts`,
+    file: `${BROKER}/publishing/publish/publish-path.ts`,
     changes: [['link.acks.push(publication);', 'link.acks.answer(packet.packetId, packet.qos, ReasonCode.success);']],
   },
   {
@@ -23,20 +23,20 @@ export const BROKER_PLANTED_FAULTS = [
     what: 'a broker reads the stored state before its predecessor is fenced',
     from: 32,
     timing: 2,
-    file: `${ROLES}/start/fenced-broker-start.ts`,
+    file: `${ROLES}/start/broker/fenced-broker-start.ts`,
     changes: [['await one.claim(epoch, onFenced);', 'void one.claim(epoch, onFenced).catch(() => {});']],
   },
   {
     name: 'will-after-disconnect',
     what: 'a will is published although its client sent DISCONNECT',
-    file: `${BROKER}/session-lifecycle/session-lifecycle.ts`,
+    file: `${BROKER}/engine/session-lifecycle/session-lifecycle.ts`,
     changes: [['if (!reason.keepsWill) this.#wills.discard(session);', '']],
   },
   {
     name: 'will-without-producer',
     what: 'storage treats a retried will as a new one',
     from: 6,
-    file: `${BROKER}/will/will-publisher.ts`,
+    file: `${BROKER}/publishing/will/will-publisher.ts`,
     changes: [
       [
         'const { clientId, born } = session;',
@@ -47,21 +47,21 @@ export const BROKER_PLANTED_FAULTS = [
   {
     name: 'trims-what-is-needed',
     what: 'messages are trimmed before sessions have read them',
-    file: `${BROKER}/session/cursor-committer.ts`,
+    file: `${BROKER}/sessions/state/cursor-committer.ts`,
     changes: [['await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });', 'void onLag;']],
   },
   {
     name: 'forgets-packet-ids',
     what: 'a broker that takes over does not know which QoS 2 packets were published',
     from: 37,
-    file: `${BROKER}/publish/publish-path.ts`,
+    file: `${BROKER}/publishing/publish/publish-path.ts`,
     changes: [["message.qos === 2 && session?.lifetime === 'durable' ?", 'message.qos < 0 ?']],
   },
   {
     name: 'ends-sessions-of-the-connected',
     what: 'a session that was connected during a kill is treated as long offline',
     from: 3,
-    file: `${BROKER}/session-lifecycle/session-lifecycle.ts`,
+    file: `${BROKER}/engine/session-lifecycle/session-lifecycle.ts`,
     changes: [
       [
         'const wasConnected = session.offlineSinceMs === undefined;',

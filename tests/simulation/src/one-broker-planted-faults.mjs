@@ -7,21 +7,21 @@ export const ONE_BROKER_PLANTED_FAULTS = [
   {
     name: 'resumes-at-the-end',
     what: 'after a restart a persistent session resumes at the end of the log instead of its cursor',
-    file: `${BROKER}/session/cursor-committer.ts`,
+    file: `${BROKER}/sessions/state/cursor-committer.ts`,
     changes: [['const places = this.#cursorsOf(one, offsets);', 'const places = this.#deps.shards.ends;']],
   },
   {
     name: 'group-resumes-at-the-end',
     what: 'after a restart a shared subscription resumes at the end of the log instead of its cursor',
     from: 8,
-    file: `${BROKER}/session/cursor-committer.ts`,
+    file: `${BROKER}/sessions/state/cursor-committer.ts`,
     changes: [['beginnings[n] ?? 0), knownEndOf(n));', 'beginnings[n] ?? Infinity), knownEndOf(n));']],
   },
   {
     name: 'shutdown-commits-too-much',
     what: 'a graceful shutdown commits cursors past messages that were not delivered',
     from: 26,
-    file: `${BROKER}/session/cursor-committer.ts`,
+    file: `${BROKER}/sessions/state/cursor-committer.ts`,
     changes: [
       [
         'const now = owner.cursors();',
@@ -34,20 +34,20 @@ export const ONE_BROKER_PLANTED_FAULTS = [
     what: 'an index checkpoint lists an offline session without the ranges of its filters',
     from: 500,
     timing: 8,
-    file: `${BROKER}/session-lifecycle/index-checkpoints.ts`,
+    file: `${BROKER}/engine/session-lifecycle/index-checkpoints.ts`,
     changes: [["writer.add('filter', filter, ranges);", '']],
   },
   {
     name: 'forgets-stored-wills',
     what: 'a restart does not load the wills of sessions',
-    file: `${BROKER}/session/session-record.ts`,
+    file: `${BROKER}/sessions/state/session-record.ts`,
     changes: [['decodeWill(written.will, epoch),', 'undefined,']],
   },
   {
     name: 'forgets-packet-ids',
     what: 'after a kill the broker does not know which QoS 2 packets it has published',
     from: 3,
-    file: `${BROKER}/publish/publish-path.ts`,
+    file: `${BROKER}/publishing/publish/publish-path.ts`,
     changes: [["message.qos === 2 && session?.lifetime === 'durable' ?", 'message.qos < 0 ?']],
   },
 ];

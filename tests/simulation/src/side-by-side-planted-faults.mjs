@@ -18,7 +18,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'retry-in-new-stream',
     what: 'a will or delayed message is retried in the new shard of its topic, although the old one has it',
     from: 462,
-    file: `${BROKER}/log/find-earlier-attempt.ts`,
+    file: `${BROKER}/storage/log/find-earlier-attempt.ts`,
     changes: [['producer.shard = shard;', '']],
   },
   {
@@ -26,7 +26,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a session that was offline when a stream was added does not read that stream',
     from: 401,
     timing: 11,
-    file: `${BROKER}/log/unread-offset-tracker.ts`,
+    file: `${BROKER}/storage/log/unread-offset-tracker.ts`,
     changes: [['return since.length < ends.length ?', 'return since.length > ends.length ?']],
   },
   {
@@ -66,7 +66,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'handed-out-over-a-gap',
     what: 'a broker dispatches its own messages before earlier messages of its peers',
     seconds: 1,
-    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
   },
   {
@@ -74,7 +74,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a page that arrives late is dispatched, although its records already were',
     from: 70,
     seconds: 1,
-    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [["if (at.offset < this.#deps.dispatched.endOf(at.shard)) return 'taken';", '']],
   },
   {
@@ -82,14 +82,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a page is dispatched although the records before it are missing',
     from: 70,
     seconds: 1,
-    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [['const isNext = page.from <= this.#deps.dispatched.endOf(this.#shard);', 'const isNext = true;']],
   },
   {
     name: 'outdated-feed-filter',
     what: 'a session moves to a broker whose feed omits its messages, and the broker does not read them',
     from: 70,
-    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [
       ['page.filter.version < (feedFilterOf(shard)?.version ?? Number.POSITIVE_INFINITY)', '!feedFilterOf(shard)'],
     ],
@@ -98,7 +98,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'will-without-producer',
     what: 'a will that two brokers publish is delivered twice',
     from: 6,
-    file: `${BROKER}/will/will-publisher.ts`,
+    file: `${BROKER}/publishing/will/will-publisher.ts`,
     changes: [
       [
         'const { clientId, born } = session;',
@@ -110,7 +110,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'assigned-messages-lost',
     what: 'unacknowledged messages of group members on a dead broker are not redelivered',
     from: 27,
-    file: `${BROKER}/shared-subscriptions/remote-members.ts`,
+    file: `${BROKER}/share-groups/members/remote-members.ts`,
     changes: [
       [
         "for (const forwarding of forwardings) this.#end(forwarding, 'returned');",
@@ -122,28 +122,28 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'key-moves-early',
     what: 'a key moves to another member while its messages are in flight',
     from: 100_001,
-    file: `${BROKER}/shared-subscriptions/key-order.ts`,
+    file: `${BROKER}/share-groups/dispatch/key-order.ts`,
     changes: [['if (inflight === 0) return false;', 'if (inflight >= 0) return false;']],
   },
   {
     name: 'retry-overtaken',
     what: 'a later message of a key is handled before the retry of a rejected one',
     from: 100_500,
-    file: `${BROKER}/shared-subscriptions/key-order.ts`,
+    file: `${BROKER}/share-groups/dispatch/key-order.ts`,
     changes: [['return this.isSerial ||', 'return false ||']],
   },
   {
     name: 'open-messages-recorded',
     what: 'the next coordinator of a share group skips the messages that were open',
     from: 100_502,
-    file: `${BROKER}/shared-subscriptions/acked-offset-tracker.ts`,
+    file: `${BROKER}/share-groups/dispatch/acked-offset-tracker.ts`,
     changes: [['left[shard]?.push(offset);', 'left[shard]?.includes(offset);']],
   },
   {
     name: 'suspects-counted',
     what: 'messages in flight beside a poison message become dead letters',
     from: 100_005,
-    file: `${BROKER}/shared-subscriptions/delivery-failures.ts`,
+    file: `${BROKER}/share-groups/jobs/delivery-failures.ts`,
     changes: [
       [
         '...(suspects === 1 ? attempted : failed), ...(isFirst ? { isolationMs: 0 } : { batchMax, isolationMs })',
@@ -156,21 +156,21 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'the messages in flight from a delegated shard are lost with its broker',
     from: 100_007,
     timing: 1,
-    file: `${BROKER}/shared-subscriptions/share-backlog.ts`,
+    file: `${BROKER}/share-groups/dispatch/share-backlog.ts`,
     changes: [['left.add(at.offset);', 'left.delete(at.offset);']],
   },
   {
     name: 'group-passes-barrier',
     what: 'a share group reads new shards before a peer has finished the old ones',
     from: 100_027,
-    file: `${BROKER}/shared-subscriptions/share-backlog.ts`,
+    file: `${BROKER}/share-groups/dispatch/share-backlog.ts`,
     changes: [['!this.hasFinished(other)', 'false']],
   },
   {
     name: 'group-begins-anew',
     what: 'the next coordinator of a share group loses the queued messages',
     from: 34,
-    file: `${BROKER}/shared-subscriptions/group-coordinator.ts`,
+    file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
     changes: [
       [
         '(await this.#inTurn(name, () => cursors.find(consumer))) ?? since',
@@ -224,7 +224,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       [
         'await this.#deps.pendingWrites.settled(session.clientId);',
         '',
-        `${BROKER}/session-lifecycle/session-lifecycle.ts`,
+        `${BROKER}/engine/session-lifecycle/session-lifecycle.ts`,
       ],
     ],
   },
@@ -232,7 +232,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'record-without-revision',
     what: 'a session record is overwritten regardless of concurrent writes',
     from: 2,
-    file: `${BROKER}/session/session-store.ts`,
+    file: `${BROKER}/sessions/state/session-store.ts`,
     changes: [
       [
         "condition(this.#prefix + clientId, 'modRevision', '==', revision)",
@@ -244,7 +244,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'late-write-is-anothers',
     what: 'a broker mistakes its own write for that of a peer when the metadata applies it late',
     from: 31,
-    file: `${BROKER}/session/session-record-writer.ts`,
+    file: `${BROKER}/sessions/state/session-record-writer.ts`,
     changes: [['const DOUBTFUL_ATTEMPTS = 2;', 'const DOUBTFUL_ATTEMPTS = 1;']],
   },
   {
@@ -276,7 +276,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 8,
     timing: 3,
     seconds: 1,
-    file: `${BROKER}/log/compacted-shard-cache.ts`,
+    file: `${BROKER}/storage/log/compacted-shard-cache.ts`,
     changes: [['records, { ifEnd: parseOffset(this.mirroredTo) });', 'records, {});']],
   },
   {
@@ -284,7 +284,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a subscription does not wait for retained messages in flight on other brokers',
     seconds: 1,
     from: 41,
-    file: `${BROKER}/retained/retained-store.ts`,
+    file: `${BROKER}/publishing/retained/retained-store.ts`,
     changes: [['Promise.all([this.#awaitPeerWrites(), ', "Promise.all(['all', "]],
   },
   {
@@ -292,7 +292,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a subscriber receives an older retained message after a new message',
     from: 4,
     seconds: 1,
-    file: `${BROKER}/retained/session-order.ts`,
+    file: `${BROKER}/publishing/retained/session-order.ts`,
     changes: [['if (this.held.add(live)) return true;', '']],
   },
   {
@@ -306,7 +306,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'cursor-without-generation',
     what: 'the previous owner of a session moves its cursor after a migration',
     seconds: 1,
-    file: `${BROKER}/session/cursor-committer.ts`,
+    file: `${BROKER}/sessions/state/cursor-committer.ts`,
     changes: [['const { consumer, generation } = owner;', 'const { consumer } = owner; const generation = undefined;']],
   },
   {
@@ -330,14 +330,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'shards-by-topic',
     what: 'the messages of one publisher go to several message shards',
     from: 351,
-    file: `${BROKER}/publish/publish-path.ts`,
+    file: `${BROKER}/publishing/publish/publish-path.ts`,
     changes: [['this.#shardOf(audience, message.publisherId);', 'this.#shardOf(audience, message.topicName);']],
   },
   {
     name: 'new-shards-overtake',
     what: 'after a raise, a session reads the new message shards before it has finished the old ones',
     from: 351,
-    file: `${BROKER}/log/message-shards.ts`,
+    file: `${BROKER}/storage/log/message-shards.ts`,
     changes: [['< (this.#generations[later] ?? 0);', '< 0;']],
   },
   {
@@ -345,7 +345,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a new coordinator resumes a declared queue only when a worker joins it',
     from: 150_001,
     timing: 7,
-    file: `${BROKER}/queues/queue-reconciler.ts`,
+    file: `${BROKER}/share-groups/queues/queue-reconciler.ts`,
     changes: [
       ["this.#coordinate(record, 'known');", "if (record.state !== 'active') this.#coordinate(record, 'known');"],
     ],
@@ -361,7 +361,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'retained-elsewhere-missed',
     what: 'a broker misses some retained messages that were published on its peers',
     seconds: 5,
-    file: `${BROKER}/log/compacted-shard-cache.ts`,
+    file: `${BROKER}/storage/log/compacted-shard-cache.ts`,
     changes: [
       [
         'if (appliedEarly < offset) this.#mirror.onRecord(record);',
@@ -374,7 +374,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a late acknowledgement moves the cursor of a rewound session forward again',
     from: 10_012,
     seconds: 5,
-    file: `${BROKER}/delivery/durable-inflight.ts`,
+    file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
     changes: [["{ ...entry, source: 'other', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
   },
   {
@@ -382,7 +382,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a rewind drops an open QoS 2 handshake, so the client treats the next message with its id as a duplicate',
     from: 10_020,
     seconds: 5,
-    file: `${BROKER}/delivery/durable-inflight.ts`,
+    file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
     changes: [
       ['if (qos === 1) continue;', 'if (qos > 0) continue;'],
       // The cycle of ids would reach the dropped one only after the run.

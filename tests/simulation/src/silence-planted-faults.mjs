@@ -1,6 +1,6 @@
 // Planted faults in the detection of silent topics. planted-faults.mjs describes the format.
 
-const SILENCE = 'packages/mqtt-broker/src/silence';
+const SILENCE = 'packages/mqtt-broker/src/publishing/silence';
 
 export const SILENCE_PLANTED_FAULTS = [
   {

@@ -1,5 +1,5 @@
 // Lets the brokers count what retention deletes from a restored backlog, even before the first of them starts. The keys
-// are specified in mqtt-broker/src/losses/retention-checkpoints.ts.
+// are specified in mqtt-broker/src/storage/losses/retention-checkpoints.ts.
 
 import type { JournalRestoreResult } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';

@@ -26,7 +26,7 @@ export const isStream = (shard: string): boolean => /^mqtt\/[^/]+\/streams\//.te
 
 /**
  * Returns the storages other than the journal that hold messages of streams or storage rules
- * (log/stream-shard-assignment.ts).
+ * (storage/log/stream-shard-assignment.ts).
  */
 export function otherStoragesOf(shards: readonly { readonly name: string }[]): string[] {
   const storages = shards.flatMap(({ name }) => /^mqtt\/[^/]+\/streams\/[^.]*\.([^.]+)$/.exec(name)?.[1] ?? []);

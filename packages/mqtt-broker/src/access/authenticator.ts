@@ -1,8 +1,8 @@
 // The Authenticator interface, and the chain that tries several authenticators in order.
 
+import type { PeerAddress } from '../network/transport/transport.js';
 import type { ConnectPacket, ProtocolVersion } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { PeerAddress } from '../transport/transport.js';
 import type { ClientIdentity } from './authorizer.js';
 import { claimedInLog } from './redact-username.js';
 import { isThenable } from './safe-callbacks.js';

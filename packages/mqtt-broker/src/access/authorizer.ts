@@ -1,8 +1,8 @@
 // The Authorizer interface, which decides who may publish and subscribe to which topics.
 
+import type { PeerAddress } from '../network/transport/transport.js';
 import { isGroupDeadLetter } from '../protocol/dead-letter-format.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
-import type { PeerAddress } from '../transport/transport.js';
 import { isAlarm, isOwnState, isRefusedMessage, isReserved, PRESENCE } from './reserved-topics.js';
 import { isThenable } from './safe-callbacks.js';
 

@@ -3,8 +3,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, rebased } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Changes, ChangesFrom } from '../metadata/prefix-watcher.js';
-import { TrustedAddressSet } from '../transport/trusted-address-set.js';
+import { TrustedAddressSet } from '../network/transport/trusted-address-set.js';
+import type { Changes, ChangesFrom } from '../storage/metadata/prefix-watcher.js';
 import { type Ban, type BanKind, type BanRecord, banKey, decodeBan } from './ban-record-codec.js';
 
 /** A client that is checked against the bans. */

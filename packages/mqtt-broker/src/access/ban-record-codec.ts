@@ -7,9 +7,9 @@
 // nor read `forMs`. A temporary ban is attached to a lease, which deletes it some time after it expires. Until then,
 // the expired ban is ignored. The ban of a kick also has `"kick": true`, which releases up to 0.7 ignore.
 
+import { TrustedAddressSet } from '../network/transport/trusted-address-set.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 
 export const BAN_KINDS = ['client', 'user', 'address'] as const;
 export type BanKind = (typeof BAN_KINDS)[number];

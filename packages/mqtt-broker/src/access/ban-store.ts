@@ -1,7 +1,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Clock, rebased, systemClock } from '@robustmq/stdx/clock';
-import { readPrefix } from '../metadata/read-prefix.js';
 import { check, MqttError } from '../protocol/errors.js';
+import { readPrefix } from '../storage/metadata/read-prefix.js';
 import { BAN_KINDS, type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban-record-codec.js';
 
 /** How long an expired ban stays in the metadata, to allow for clock skew. */

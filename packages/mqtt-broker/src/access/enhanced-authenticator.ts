@@ -1,8 +1,8 @@
 // Interfaces for enhanced authentication (MQTT5 §4.12): a challenge-response exchange that runs before CONNACK and can
 // be repeated on an open connection.
 
+import type { PeerAddress } from '../network/transport/transport.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
-import type { PeerAddress } from '../transport/transport.js';
 
 /** A client that uses enhanced authentication. */
 export interface EnhancedClient {

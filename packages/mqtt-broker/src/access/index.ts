@@ -1,9 +1,9 @@
 // Public API for administering the users, access rules and bans of a running cluster, and for implementing custom
 // enhanced authentication methods.
 
-export type { Loss } from '../losses/data-loss-record.js';
-export { LossStore } from '../losses/loss-store.js';
-export { type PreSharedKeys, parsePskFile } from '../transport/pre-shared-keys.js';
+export { type PreSharedKeys, parsePskFile } from '../network/transport/pre-shared-keys.js';
+export type { Loss } from '../storage/losses/data-loss-record.js';
+export { LossStore } from '../storage/losses/loss-store.js';
 export { AccessStore, type User } from './access-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
 export { buildAclRule, publishPermission, type RuleFields } from './acl-rule-builder.js';

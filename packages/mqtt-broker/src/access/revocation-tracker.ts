@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { CertificateId } from '@robustmq/stdx/revocation-lists';
-import type { ListsInForce, OnRevocationList, PeerAddress, VerifiedChain } from '../transport/transport.js';
+import type { ListsInForce, OnRevocationList, PeerAddress, VerifiedChain } from '../network/transport/transport.js';
 
 /** How many issuing CAs a listener remembers for resumed sessions, and how many certificates in the chains of each. */
 const ISSUING_CAS_MAX = 1_000;

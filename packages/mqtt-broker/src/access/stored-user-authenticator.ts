@@ -3,7 +3,7 @@ import { condition } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { type Changes, PrefixWatcher } from '../storage/metadata/prefix-watcher.js';
 import { usersPrefix, type WatchDeps } from './access-store.js';
 import type { UserSource } from './password-authenticator.js';
 import type { PasswordHash } from './password-hash.js';

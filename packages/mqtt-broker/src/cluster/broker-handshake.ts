@@ -14,8 +14,8 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { ClientTransport } from '../network/transport/transport.js';
 import { MqttError } from '../protocol/errors.js';
-import type { ClientTransport } from '../transport/transport.js';
 import { FramedTransport } from './framed-transport.js';
 import { type BrokerFrame, FRAME_BYTES_MAX, FrameType } from './inter-broker-wire-format.js';
 

@@ -13,7 +13,7 @@
 // Each broker reports in its entry which peers it cannot reach. The choice of brokers to evict depends only on the
 // list, so all brokers reach the same decision.
 
-import { object, text, wholeNumber } from '../session/json-field-validators.js';
+import { object, text, wholeNumber } from '../sessions/state/json-field-validators.js';
 
 export const BROKER_KEYS = {
   brokers: 'mqtt/brokers/',

@@ -24,7 +24,7 @@ import { isOver, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-
 import type { Logger } from '@robustmq/stdx/logger';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { PrefixWatcher } from '../storage/metadata/prefix-watcher.js';
 import {
   BROKER_KEYS,
   type BrokerInstance,

@@ -10,11 +10,11 @@
 //   unsubscribed        its path applies up to the log end known then, for other matching subscriptions
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
-import type { StoredAt } from '../log/message-position.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import type { ActiveSubscription, Session } from '../session/session.js';
-import type { SubscriptionRecord } from '../session/subscription-record.js';
+import type { ActiveSubscription, Session } from '../sessions/state/session.js';
+import type { SubscriptionRecord } from '../sessions/state/subscription-record.js';
+import type { DispatchedOffsets } from '../storage/log/dispatched-offsets.js';
+import type { StoredAt } from '../storage/log/message-position.js';
 import type { FilterAnnouncer } from './filter-announcer.js';
 import { SILENCE_MS } from './peer-connection-pool.js';
 import type { FilterKind } from './peer-routing-table.js';

@@ -10,9 +10,9 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
 import { type BackpressureKinds, backpressureKinds, type PausablePublisher } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
+import type { ClientTransport } from '../network/transport/transport.js';
 import { check } from '../protocol/errors.js';
-import type { ClientTransport } from '../transport/transport.js';
+import { ReplacedBrokerCheck } from '../storage/metadata/replaced-broker-check.js';
 import {
   type BrokerInstance,
   type Feature,

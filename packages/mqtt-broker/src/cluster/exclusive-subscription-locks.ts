@@ -16,9 +16,9 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { ClientRequestQueue } from '../metadata/client-request-queue.js';
-import { ClientLock } from '../session/client-lock.js';
-import { object, text, wholeNumber } from '../session/json-field-validators.js';
+import { ClientLock } from '../sessions/state/client-lock.js';
+import { object, text, wholeNumber } from '../sessions/state/json-field-validators.js';
+import type { ClientRequestQueue } from '../storage/metadata/client-request-queue.js';
 import type { ClusterFacade } from './cluster-facade.js';
 
 /** The session that requests a filter. */

@@ -8,7 +8,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from '../protocol/errors.js';
-import { TopicTrie } from '../routing/topic-trie.js';
+import { TopicTrie } from '../sessions/routing/topic-trie.js';
 import { FeedPatterns } from './feed-patterns.js';
 import { FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import type { TransportReceiver } from '../transport/transport.js';
+import type { TransportReceiver } from '../network/transport/transport.js';
 import { FramedTransport } from './framed-transport.js';
 
 it('counts the bytes of an incomplete transport message once', () => {

@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { ClientTransport } from '../transport/transport.js';
+import type { ClientTransport } from '../network/transport/transport.js';
 import { type BrokerFrame, BrokerFrameReader, encodeFrame } from './inter-broker-wire-format.js';
 
 /** Frames up to this average size are concatenated, which is cheaper than many small writes. */

@@ -1,10 +1,10 @@
 // Exports the broker list, for code that decides which processes may run as brokers of a cluster. Also exports the
 // stored formats that a backup needs.
 
-export { type PacketOrigin, StoredMessage } from '../log/stored-message.js';
-export { sessionsPrefix } from '../metadata/session-keys.js';
+export { type PacketOrigin, StoredMessage } from '../storage/log/stored-message.js';
+export { sessionsPrefix } from '../storage/metadata/session-keys.js';
 /** @internal */
-export { SETTINGS_MARKER_KEY } from '../metadata/settings-marker.js';
+export { SETTINGS_MARKER_KEY } from '../storage/metadata/settings-marker.js';
 export {
   BROKER_KEYS,
   type BrokerState,

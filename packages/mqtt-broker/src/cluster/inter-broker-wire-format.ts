@@ -15,7 +15,7 @@
 //   9  wait        client id                               remote-backpressure.ts
 //   10 go on       client id                               remote-backpressure.ts
 //   11 piece, 12 taken, 13 behind, 14 unused               payload-transfers.ts
-//   15 activity    JSON                                    silence/activity-polls.ts
+//   15 activity    JSON                                    publishing/silence/activity-polls.ts
 //   16 stored      u32 shard, u64 offset, then like 5      QoS 1 or 2 message stored at that position
 //   17 filter      u8 change, u8 kind, text                peer-routing-table.ts
 //   18 question, 19 reply, 20 outcome: JSON                session-takeover.ts
@@ -26,7 +26,7 @@
 //   30 stored once u32 shard, u64 offset, then like 26
 //   31 delegation  JSON                                    delegation-frames.ts
 //   32 handover, 33 runningJob                             share-group-frames.ts
-//   40 compaction  JSON                                    compaction/round-frames.ts
+//   40 compaction  JSON                                    operations/compaction/round-frames.ts
 //
 // Frames of type 16 and above are numbered. The sequence number is implicit: both sides count these frames, starting at
 // 1 (frame-resend-buffer.ts).

@@ -13,8 +13,8 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { condition } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
-import type { CommonLog } from '../session/cursor-committer.js';
-import { list, wholeNumber } from '../session/json-field-validators.js';
+import type { CommonLog } from '../sessions/state/cursor-committer.js';
+import { list, wholeNumber } from '../sessions/state/json-field-validators.js';
 import type { ClusterFacade } from './cluster-facade.js';
 
 export interface LowWatermarksDeps {

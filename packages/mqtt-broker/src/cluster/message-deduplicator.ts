@@ -3,8 +3,8 @@
 // its storage producer id or its log position, and each broker drops the ids that it has seen.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
+import type { StoredAt } from '../storage/log/message-position.js';
 
 /**
  * Number of ids to remember. It covers the QoS 2 traffic of 10,000 clients during a failover, which takes at least 10

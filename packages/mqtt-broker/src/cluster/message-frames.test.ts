@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { StoredMessage } from '../log/stored-message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { StoredMessage } from '../storage/log/stored-message.js';
 import { BrokerFrameReader, FrameType } from './inter-broker-wire-format.js';
 import { decodeMessageFrame, encodeMessageFrame, isMessageFrame } from './message-frames.js';
 

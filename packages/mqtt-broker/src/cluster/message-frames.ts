@@ -1,9 +1,9 @@
 // Encodes and decodes the messages that one broker sends to another.
 
-import type { StoredAt } from '../log/message-position.js';
-import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { StoredAt } from '../storage/log/message-position.js';
+import { encodeStoredMessage } from '../storage/log/stored-message.js';
 import { type BrokerFrame, encodeFrame, FrameType } from './inter-broker-wire-format.js';
 import { decodeOnce, encodeOnce } from './message-deduplicator.js';
 

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { sessionsPrefix } from '../metadata/session-keys.js';
-import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
+import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../sessions/state/session-record.js';
+import { sessionsPrefix } from '../storage/metadata/session-keys.js';
 import { BROKER_KEYS, decodeInstance, encodeInstance } from './broker-list.js';
 import { pauseSessions } from './pause-sessions.js';
 

@@ -7,7 +7,7 @@
 
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
-import { sessionsPrefix } from '../metadata/session-keys.js';
+import { sessionsPrefix } from '../storage/metadata/session-keys.js';
 import { BROKER_KEYS } from './broker-list.js';
 
 export interface PausedSessionStores {

@@ -21,8 +21,8 @@ import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestam
 import type { Logger } from '@robustmq/stdx/logger';
 import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { BackpressureGate, type BackpressureKinds, NO_LIMITS } from '../limits/backpressure-gate.js';
+import type { ClientTransport } from '../network/transport/transport.js';
 import { MqttError } from '../protocol/errors.js';
-import type { ClientTransport } from '../transport/transport.js';
 import {
   type BrokerIdentity,
   type HandshakePeer,

@@ -1,7 +1,7 @@
 // How a broker reaches one peer. A node supplies routes that choose between gRPC and the direct link. A broker without
 // a gRPC server has only the direct one.
 
-import type { ClientTransport } from '../transport/transport.js';
+import type { ClientTransport } from '../network/transport/transport.js';
 import type { ListedBroker } from './broker-list.js';
 
 export type BrokerAddresses = Pick<ListedBroker, 'node' | 'address' | 'grpc'>;

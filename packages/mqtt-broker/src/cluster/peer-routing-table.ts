@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { TopicTrie } from '../routing/topic-trie.js';
+import { TopicTrie } from '../sessions/routing/topic-trie.js';
 import type { PeerConnection } from './peer-connection.js';
 
 /**

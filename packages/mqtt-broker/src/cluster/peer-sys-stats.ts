@@ -1,7 +1,7 @@
 // Shares this broker's `$SYS` statistics with its peers. Each sample is sent once and is not retried, because the next
 // sample follows soon.
 
-import { object } from '../session/json-field-validators.js';
+import { object } from '../sessions/state/json-field-validators.js';
 import { encodeFrame, FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 

@@ -35,7 +35,7 @@ import { ConnectRefusal } from '../limits/connect-refusal.js';
 import { MqttError } from '../protocol/errors.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
+import { list, object, text, wholeNumber } from '../sessions/state/json-field-validators.js';
 import { type BrokerFrame, FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 import { packSession, type TransferredSession, unpackSession } from './session-transfer-format.js';

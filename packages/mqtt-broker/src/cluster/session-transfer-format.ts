@@ -2,13 +2,17 @@
 // in the log; only their positions are transferred.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { QoS2SnapshotEntry, QoS2Stage } from '../delivery/qos2-snapshot-entry.js';
-import type { SavedInflight } from '../delivery/saved-inflight.js';
-import type { UnreadRange } from '../log/unread-offset-tracker.js';
-import { list, text, wholeNumber } from '../session/json-field-validators.js';
-import { decodeSavedInflight, encodeSavedInflight } from '../session/saved-inflight-format.js';
-import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
-import { decodeSubscription, encodeSubscription, type SubscriptionRecord } from '../session/subscription-record.js';
+import type { QoS2SnapshotEntry, QoS2Stage } from '../sessions/delivery/qos2-snapshot-entry.js';
+import type { SavedInflight } from '../sessions/delivery/saved-inflight.js';
+import { list, text, wholeNumber } from '../sessions/state/json-field-validators.js';
+import { decodeSavedInflight, encodeSavedInflight } from '../sessions/state/saved-inflight-format.js';
+import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../sessions/state/session-record.js';
+import {
+  decodeSubscription,
+  encodeSubscription,
+  type SubscriptionRecord,
+} from '../sessions/state/subscription-record.js';
+import type { UnreadRange } from '../storage/log/unread-offset-tracker.js';
 
 export interface TransferredSession {
   readonly record: SessionRecord;

@@ -14,9 +14,9 @@
 import type { Compare, KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { condition, unchanged } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
-import type { SpreadAgreement } from '../log/remove-legacy-shards.js';
-import type { SlotAgreement, SlotLabels } from '../log/stream-shard-assignment.js';
-import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
+import { list, object, text, wholeNumber } from '../sessions/state/json-field-validators.js';
+import type { SpreadAgreement } from '../storage/log/remove-legacy-shards.js';
+import type { SlotAgreement, SlotLabels } from '../storage/log/stream-shard-assignment.js';
 import { BROKER_KEYS } from './broker-list.js';
 
 interface Layout {

@@ -8,7 +8,7 @@
 //     same storage, it must claim that storage. It must also report the time until which no other broker can take over.
 
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
-import { STANDALONE_EPOCH } from '../session/session-record.js';
+import { STANDALONE_EPOCH } from '../sessions/state/session-record.js';
 import { FEATURE_LEVEL, type ListedBroker } from './broker-list.js';
 import { type BrokerClusterOptions, ClusterFacade, type ClusterFacadeDeps, type Membership } from './cluster-facade.js';
 

@@ -14,11 +14,11 @@
 //   - A stream that ends, or changes its filter, is appended to `former`, so that replays can finish it.
 
 import { createHash } from 'node:crypto';
-import { type MessageShards, type StreamRouting, type StreamSet, writtenBy } from '../log/message-shards.js';
-import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../log/stream-config-parser.js';
-import { labelOf } from '../log/stream-shard-assignment.js';
-import { type ActiveStream, type FormerStream, holderOf } from '../log/stream-shards.js';
-import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
+import { list, object, text, wholeNumber } from '../sessions/state/json-field-validators.js';
+import { type MessageShards, type StreamRouting, type StreamSet, writtenBy } from '../storage/log/message-shards.js';
+import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../storage/log/stream-config-parser.js';
+import { labelOf } from '../storage/log/stream-shard-assignment.js';
+import { type ActiveStream, type FormerStream, holderOf } from '../storage/log/stream-shards.js';
 import type { StreamReport } from './broker-list.js';
 
 export interface StreamPlan extends StreamRouting {

@@ -1,6 +1,6 @@
 // Describes the active streams, and explains why a change is pending.
 
-import type { StreamSet } from '../log/message-shards.js';
+import type { StreamSet } from '../storage/log/message-shards.js';
 import type { ListedBroker } from './broker-list.js';
 import { digestOf, type StreamPlan, settingsOf } from './stream-plan.js';
 

@@ -1,18 +1,18 @@
 // The components that serve an operator's queries and changes.
 
-import { disconnectClient } from '../admin/disconnect-client.js';
-import { EngineQueries } from '../admin/engine-queries.js';
-import { OfflineSessions } from '../admin/offline-sessions.js';
-import { QueueAdmin } from '../admin/queue-admin.js';
-import { rewindClient } from '../admin/rewind-client.js';
-import { ShareGroupAdmin } from '../admin/share-group-admin.js';
-import { BacklogRanking } from '../backlog/backlog-ranking.js';
-import { DeletionPreview } from '../backlog/deletion-preview.js';
-import { prepareLowerRetention } from '../backlog/lower-retention.js';
-import type { LogCompaction } from '../compaction/log-compaction.js';
-import { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
+import { StreamChanges } from '../engine/shard-lifecycle/stream-changes.js';
 import { engineStats } from '../engine.js';
-import { StreamChanges } from '../shard-lifecycle/stream-changes.js';
+import { disconnectClient } from '../operations/admin/disconnect-client.js';
+import { EngineQueries } from '../operations/admin/engine-queries.js';
+import { OfflineSessions } from '../operations/admin/offline-sessions.js';
+import { QueueAdmin } from '../operations/admin/queue-admin.js';
+import { rewindClient } from '../operations/admin/rewind-client.js';
+import { ShareGroupAdmin } from '../operations/admin/share-group-admin.js';
+import { BacklogRanking } from '../operations/backlog/backlog-ranking.js';
+import { DeletionPreview } from '../operations/backlog/deletion-preview.js';
+import { prepareLowerRetention } from '../operations/backlog/lower-retention.js';
+import type { LogCompaction } from '../operations/compaction/log-compaction.js';
+import { DeadLetterCounter } from '../share-groups/dead-letters/dead-letter-counter.js';
 import type { ConnectComponents } from './connect-components.js';
 import type { DeadLetterComponents } from './dead-letter-components.js';
 import type { DeliveryComponents } from './delivery-components.js';

@@ -1,9 +1,9 @@
 // The components that delete delivered messages from the middle of the log.
 
-import { LiveSetCollector } from '../compaction/live-set-collector.js';
-import { LogCompaction } from '../compaction/log-compaction.js';
-import { RoundParticipant } from '../compaction/round-participant.js';
-import { StoredGroupNames } from '../shared-subscriptions/stored-group-names.js';
+import { LiveSetCollector } from '../operations/compaction/live-set-collector.js';
+import { LogCompaction } from '../operations/compaction/log-compaction.js';
+import { RoundParticipant } from '../operations/compaction/round-participant.js';
+import { StoredGroupNames } from '../share-groups/coordinator/stored-group-names.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';

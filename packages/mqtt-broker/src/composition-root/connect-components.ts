@@ -1,13 +1,13 @@
 // The components that admit a CONNECT, and migrate sessions between brokers.
 
-import { ConnectCoordinator } from '../session-lifecycle/connect-coordinator.js';
-import { MetadataWriteTimeout } from '../session-lifecycle/metadata-write-timeout.js';
-import { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
-import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
-import { SessionReceiver } from '../session-lifecycle/migration/session-receiver.js';
-import { SessionSender } from '../session-lifecycle/migration/session-sender.js';
-import { SessionOwners } from '../session-lifecycle/session-owner.js';
-import type { SessionPacketHandlerDeps } from '../session-lifecycle/session-packet-handler.js';
+import { ConnectCoordinator } from '../engine/session-lifecycle/connect-coordinator.js';
+import { MetadataWriteTimeout } from '../engine/session-lifecycle/metadata-write-timeout.js';
+import { OrphanSessionAdoption } from '../engine/session-lifecycle/migration/orphan-session-adoption.js';
+import { SessionFetcher } from '../engine/session-lifecycle/migration/session-fetcher.js';
+import { SessionReceiver } from '../engine/session-lifecycle/migration/session-receiver.js';
+import { SessionSender } from '../engine/session-lifecycle/migration/session-sender.js';
+import { SessionOwners } from '../engine/session-lifecycle/session-owner.js';
+import type { SessionPacketHandlerDeps } from '../engine/session-lifecycle/session-packet-handler.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';

@@ -1,14 +1,14 @@
 // Creates and connects the components of the engine. Each group of components depends on the groups before it.
 
-import { withDeadLetterStream } from '../dead-letters/group-dead-letter.js';
+import type { ResolvedEngineOptions } from '../engine/contract/engine-options.js';
+import { SessionRegistry } from '../engine/session-lifecycle/session-registry.js';
 import { Engine } from '../engine.js';
-import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { BackpressureGate } from '../limits/backpressure-gate.js';
-import { allStorages } from '../log/stream-shard-assignment.js';
-import { readQueues } from '../queues/queue-store.js';
-import { initialPolicy } from '../routing/share-group-policy.js';
-import { SessionRegistry } from '../session-lifecycle/session-registry.js';
-import { setRetention } from '../uptime/retention-settings.js';
+import { initialPolicy } from '../sessions/routing/share-group-policy.js';
+import { withDeadLetterStream } from '../share-groups/dead-letters/group-dead-letter.js';
+import { readQueues } from '../share-groups/queues/queue-store.js';
+import { allStorages } from '../storage/log/stream-shard-assignment.js';
+import { setRetention } from '../storage/uptime/retention-settings.js';
 import { createAdminComponents } from './admin-components.js';
 import { createCompaction } from './compaction-components.js';
 import { createConnectComponents } from './connect-components.js';

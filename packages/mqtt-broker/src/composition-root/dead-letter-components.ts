@@ -1,13 +1,13 @@
 // The components that store, list and retry dead letters.
 
-import { importDeadLetters } from '../admin/dead-letter-import.js';
-import { DeadLetterIndex } from '../backlog/dead-letter-index.js';
-import { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
-import { DeadLetterShard } from '../dead-letters/dead-letter-shard.js';
-import { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
-import { QueueDeadLetters } from '../dead-letters/queue-dead-letters.js';
-import type { DeclaredQueues } from '../queues/declared-queues.js';
-import { JobIds } from '../shared-subscriptions/job-id.js';
+import { importDeadLetters } from '../operations/admin/dead-letter-import.js';
+import { DeadLetterIndex } from '../operations/backlog/dead-letter-index.js';
+import { DeadLetterResender } from '../share-groups/dead-letters/dead-letter-resender.js';
+import { DeadLetterShard } from '../share-groups/dead-letters/dead-letter-shard.js';
+import { DeadLetterStore } from '../share-groups/dead-letters/dead-letter-store.js';
+import { QueueDeadLetters } from '../share-groups/dead-letters/queue-dead-letters.js';
+import { JobIds } from '../share-groups/jobs/job-id.js';
+import type { DeclaredQueues } from '../share-groups/queues/declared-queues.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';

@@ -8,17 +8,17 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { AuthOptions } from '../access/auth-options.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
-import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { ResolvedEngineOptions } from '../engine/contract/engine-options.js';
+import type { SessionRegistry } from '../engine/session-lifecycle/session-registry.js';
 import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { QueueBurstPolicy } from '../limits/payload-limits.js';
 import type { QuotaTable } from '../limits/quota-table.js';
-import type { Discard } from '../losses/discard.js';
-import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
-import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import type { OutboundMemoryPool } from '../network/buffers/outbound-memory-pool.js';
+import type { Discard } from '../storage/losses/discard.js';
+import type { ReplacedBrokerCheck } from '../storage/metadata/replaced-broker-check.js';
 import type { StoredState } from './load-stored-state.js';
 
 export interface CreateEngineDeps {

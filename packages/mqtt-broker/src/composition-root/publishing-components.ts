@@ -1,12 +1,12 @@
 // The components that accept, store and originate messages.
 
-import { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
-import { Presence } from '../presence/presence.js';
-import { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
-import { PublishPath } from '../publish/publish-path.js';
-import { PeerAppendFollower } from '../shard-lifecycle/peer-append-follower.js';
-import { SilenceWatch } from '../silence/silence-watch.js';
+import { PeerAppendFollower } from '../engine/shard-lifecycle/peer-append-follower.js';
+import { DelayedPublisher } from '../publishing/delayed/delayed-publisher.js';
+import { Presence } from '../publishing/presence/presence.js';
+import { DuplicateQos2Publish } from '../publishing/publish/duplicate-qos2-publish.js';
+import { PublishPath } from '../publishing/publish/publish-path.js';
+import { SilenceWatch } from '../publishing/silence/silence-watch.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 

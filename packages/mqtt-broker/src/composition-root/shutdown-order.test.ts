@@ -2,8 +2,8 @@ import { expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { parseOffset, type ReadOptions } from '@robustmq/storage-adapter';
 import { ClusterFacade } from '../cluster/cluster-facade.js';
-import { CursorCommitter } from '../session/cursor-committer.js';
-import { SilenceWatch } from '../silence/silence-watch.js';
+import { SilenceWatch } from '../publishing/silence/silence-watch.js';
+import { CursorCommitter } from '../sessions/state/cursor-committer.js';
 import { TestBroker } from '../testing/index.js';
 import { startBroker } from './start-broker.js';
 

@@ -10,14 +10,14 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { isThenable } from '../access/safe-callbacks.js';
-import type { DelayedStore } from '../delayed/delayed-store.js';
-import type { PublishPath } from '../publish/publish-path.js';
-import type { RetainedStore } from '../retained/retained-store.js';
-import type { Qos2SessionLog } from '../session/qos2-session-log.js';
-import type { SessionStore } from '../session/session-store.js';
-import { ENTRIES_WORTH_A_SNAPSHOT } from '../session-lifecycle/session-recovery.js';
-import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
-import type { HandoverRecord } from '../shared-subscriptions/handover-record.js';
+import { ENTRIES_WORTH_A_SNAPSHOT } from '../engine/session-lifecycle/session-recovery.js';
+import type { DelayedStore } from '../publishing/delayed/delayed-store.js';
+import type { PublishPath } from '../publishing/publish/publish-path.js';
+import type { RetainedStore } from '../publishing/retained/retained-store.js';
+import type { Qos2SessionLog } from '../sessions/state/qos2-session-log.js';
+import type { SessionStore } from '../sessions/state/session-store.js';
+import type { GroupCoordinator } from '../share-groups/coordinator/group-coordinator.js';
+import type { HandoverRecord } from '../share-groups/coordinator/handover-record.js';
 
 export interface Closable {
   close(): void;

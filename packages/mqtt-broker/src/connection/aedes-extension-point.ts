@@ -2,11 +2,11 @@
 
 import type { Authentication } from '../access/authenticator.js';
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
-import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
-import type { SessionPort } from '../delivery/session-connection-interface.js';
-import type { LinkToSession } from '../engine-api/engine-contract.js';
+import type { LinkToSession } from '../engine/contract/engine-contract.js';
+import type { PeerAddress } from '../network/transport/transport.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
-import type { PeerAddress } from '../transport/transport.js';
+import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
+import type { SessionPort } from '../sessions/delivery/session-connection-interface.js';
 
 /** A client's authenticated identity. */
 export interface AuthenticatedIdentity {

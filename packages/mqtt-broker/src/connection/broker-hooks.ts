@@ -8,9 +8,9 @@ import type { AedesOptions } from 'aedes';
 import type { AuthenticatorHook } from '../access/authenticator-hook.js';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
-import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
-import type { Discard } from '../losses/discard.js';
 import type { PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
+import type { DeliveredMessage } from '../sessions/delivery/in-process-message-types.js';
+import type { Discard } from '../storage/losses/discard.js';
 import type { RedirectHook } from './server-redirect.js';
 
 /** The CONNECT parameters of an authenticated client. */

@@ -3,11 +3,11 @@
 import type { Timer } from '@robustmq/stdx/clock';
 import { hasNoUsers } from '../access/authenticator.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
-import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { encodeAuth, type WireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import type { SessionPort } from '../sessions/delivery/session-connection-interface.js';
 import type { AuthenticatedIdentity } from './aedes-extension-point.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { type AuthExchangeOwner, type Authenticated, EnhancedAuthExchange } from './enhanced-auth-exchange.js';

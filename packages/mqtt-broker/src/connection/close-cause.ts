@@ -1,8 +1,8 @@
-import type { CloseCause } from '../delivery/session-connection-interface.js';
-import type { DetachReason } from '../engine-api/engine-contract.js';
+import type { DetachReason } from '../engine/contract/engine-contract.js';
 import { MqttError } from '../protocol/errors.js';
 import type { DisconnectPacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import type { CloseCause } from '../sessions/delivery/session-connection-interface.js';
 
 /** Describes why a connection closed, for the metrics, the log and the session. */
 export interface End {

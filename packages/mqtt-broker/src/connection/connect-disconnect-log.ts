@@ -7,8 +7,8 @@ import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../diagnostics/event-log.js';
 import type { RefusalCause } from '../limits/connect-refusal.js';
+import { addressOf } from '../network/transport/transport.js';
 import type { MqttError } from '../protocol/errors.js';
-import { addressOf } from '../transport/transport.js';
 import type { End } from './close-cause.js';
 
 /**

@@ -4,11 +4,11 @@
 //     example, `{ allow: false }` is invalid and is not treated as an empty change, because its author meant to deny.
 //   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
-import { lowerQoS } from '../delivery/effective-qos.js';
-import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import { bytesOf, canBeSent, WIRE_LIMITS } from '../protocol/application-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
+import { lowerQoS } from '../sessions/delivery/effective-qos.js';
+import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
 
 export function changedPacket(packet: PublishPacket, answer: unknown): PublishPacket | 'deny' | undefined {
   // Copy the packet, because the hook may have modified it in place.

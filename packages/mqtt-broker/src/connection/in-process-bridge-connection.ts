@@ -4,12 +4,12 @@
 import { type Authorizer, bridgeAuthorizer, protectPresence } from '../access/authorizer.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import { isRefusedMessage } from '../access/reserved-topics.js';
-import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
-import type { DeliveryContext } from '../delivery/session-connection-interface.js';
-import type { StreamControl } from '../engine-api/engine-contract.js';
+import type { StreamControl } from '../engine/contract/engine-contract.js';
 import { MqttError } from '../protocol/errors.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
+import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
+import type { DeliveryContext } from '../sessions/delivery/session-connection-interface.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import { EffectiveTopicResolver } from './effective-topic-resolver.js';
 import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.js';

@@ -1,6 +1,6 @@
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import type { ClientTransport } from '../network/transport/transport.js';
 import type { Properties } from '../protocol/packets.js';
-import type { ClientTransport } from '../transport/transport.js';
 
 interface WithSecrets {
   readonly password?: Buffer | undefined;

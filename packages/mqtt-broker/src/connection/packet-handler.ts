@@ -13,10 +13,8 @@ import type { Timer } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { Uploader } from '../delivery/inbound-memory-budget.js';
-import { DISCARD_MS, type SessionPort } from '../delivery/session-connection-interface.js';
-import type { LinkToSession } from '../engine-api/engine-contract.js';
-import { NO_PACKET } from '../engine-api/engine-contract.js';
+import type { LinkToSession } from '../engine/contract/engine-contract.js';
+import { NO_PACKET } from '../engine/contract/engine-contract.js';
 import type { ClientQuota, QuotaDelay } from '../limits/client-quota.js';
 import {
   ClientRateLimiter,
@@ -25,6 +23,8 @@ import {
   type RatedReader,
 } from '../limits/client-rate-limiter.js';
 import { PayloadWait, type WaitingClient } from '../limits/payload-wait.js';
+import type { Uploader } from '../network/buffers/inbound-memory-budget.js';
+import type { ClientTransport } from '../network/transport/transport.js';
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { type DecoderPace, FrameDecoder } from '../protocol/frame-decoder.js';
@@ -40,7 +40,7 @@ import type {
   UnsubscribePacket,
 } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { ClientTransport } from '../transport/transport.js';
+import { DISCARD_MS, type SessionPort } from '../sessions/delivery/session-connection-interface.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import {
   type AuthorizedRequest,

@@ -4,13 +4,13 @@ import { OFFLINE_CLIENT } from '../access/authorizer.js';
 import { type ReadScope, readsAllOf } from '../access/read-scope.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { refusalLog } from '../limits/refused-connection-log.js';
+import type { Accept, Listener } from '../network/transport/listener-interface.js';
+import { type ListenerOptions, resolveListener } from '../network/transport/listener-options.js';
+import { openListener } from '../network/transport/open-listener.js';
+import type { ThrottleReporter } from '../network/transport/throttle-reporter.js';
+import type { PeerAddress } from '../network/transport/transport.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import type { StreamReader } from '../streams/stream-reader.js';
-import type { Accept, Listener } from '../transport/listener-interface.js';
-import { type ListenerOptions, resolveListener } from '../transport/listener-options.js';
-import { openListener } from '../transport/open-listener.js';
-import type { ThrottleReporter } from '../transport/throttle-reporter.js';
-import type { PeerAddress } from '../transport/transport.js';
+import type { StreamReader } from '../publishing/streams/stream-reader.js';
 import { ClientReader, type ClientReaderDeps } from './client-reader.js';
 
 export interface Readers {

@@ -525,7 +525,7 @@ export const SESSION_OPTIONS = {
     low: 0,
     high: 0xffff_ffff,
   },
-  /** Default round_robin. routing/share-strategy.ts describes each strategy. */
+  /** Default round_robin. sessions/routing/share-strategy.ts describes each strategy. */
   shareStrategy: {
     description:
       'How a shared subscription chooses the member for a message. hash_client and hash_topic send all messages of ' +

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { encodeStoredMessage } from '../log/stored-message.js';
+import { encodeStoredMessage } from '../storage/log/stored-message.js';
 import { ClientFrameDecoder } from './client-frame-decoder.js';
 import { OutgoingMessage } from './outgoing-message.js';
 import type { PublishPacket } from './packets.js';

@@ -18,7 +18,7 @@ export type SubscriptionTarget =
   | { readonly kind: 'shared'; readonly group: string; readonly filter: string }
   /** At most one session in the cluster may subscribe to an exclusive filter. */
   | { readonly kind: 'exclusive'; readonly filter: string }
-  /** Delivers a stream's stored messages from `start`, then live messages (streams/replay-subscriptions.ts). */
+  /** Delivers a stream's stored messages from `start`, then live messages (publishing/streams/replay-subscriptions.ts). */
   | { readonly kind: 'replay'; readonly filter: string; readonly start: ReplayStart };
 
 export interface InvalidTopic {

@@ -1,6 +1,6 @@
 // An in-memory connection. Data written at one end is read at the other in a later event-loop iteration.
 
-import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
+import type { ClientTransport, PeerAddress, TransportReceiver } from '../network/transport/transport.js';
 
 export const MEMORY_PEER: PeerAddress = { address: 'memory', port: 0, scope: 'loopback' };
 

@@ -2,11 +2,11 @@
 // framing of both ends, and frames arrive in chunks of any length.
 
 import { Duplex } from 'node:stream';
-import { ClientRelay } from '../processes/client-relay.js';
-import { IpcChannel, type IpcChannelOptions } from '../processes/ipc-channel.js';
-import { FrameKind } from '../processes/ipc-frames.js';
-import { IpcTransport } from '../processes/ipc-transport.js';
-import type { ClientTransport } from '../transport/transport.js';
+import { ClientRelay } from '../network/processes/client-relay.js';
+import { IpcChannel, type IpcChannelOptions } from '../network/processes/ipc-channel.js';
+import { FrameKind } from '../network/processes/ipc-frames.js';
+import { IpcTransport } from '../network/processes/ipc-transport.js';
+import type { ClientTransport } from '../network/transport/transport.js';
 
 export interface SimulatedListenerOptions {
   /** Runs a delivery in a later event-loop iteration. */

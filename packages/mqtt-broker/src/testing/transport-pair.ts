@@ -1,6 +1,6 @@
 // An in-memory connection between two brokers in one process. Writes are delivered in a later event-loop iteration.
 
-import type { ClientTransport, TransportReceiver } from '../transport/transport.js';
+import type { ClientTransport, TransportReceiver } from '../network/transport/transport.js';
 import { MEMORY_PEER } from './memory-transport.js';
 
 /** Returns both ends of a connection. */

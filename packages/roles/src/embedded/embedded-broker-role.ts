@@ -5,8 +5,8 @@ import { formatAddress, RuntimeError } from '@robustmq/node-runtime';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import type { Node } from '../node/node.js';
 import { readActiveSettings } from '../settings/stored-settings.js';
-import type { BrokerRoleDeps } from '../start/broker-restart-loop.js';
-import { startNodeBroker } from '../start/start-node-broker.js';
+import type { BrokerRoleDeps } from '../start/broker/broker-restart-loop.js';
+import { startNodeBroker } from '../start/broker/start-node-broker.js';
 
 /**
  * What the application supplies to its node. A node creates a new broker each time that it rejoins the other brokers,

@@ -251,7 +251,7 @@ async function removePredecessors(
 
 /**
  * Rejects a directory of another cluster or of a decommissioned node, before join.json is changed. Without a quorum
- * this cannot be checked, and start/admission.ts does it later.
+ * this cannot be checked, and start/meta/admission.ts does it later.
  */
 async function assertStillMember(
   { node, environment, probes }: Search,

@@ -127,7 +127,7 @@ export class BridgeMetadataStore implements QueueRecords {
 
   /**
    * Detaches copied metadata from the bridges of the cluster that it came from. Forgets which nodes have bridges, and
-   * the id from which bridges derive their client ids and checkpoints (mqtt-broker/src/metadata/cluster-id.ts). Returns
+   * the id from which bridges derive their client ids and checkpoints (mqtt-broker/src/storage/metadata/cluster-id.ts). Returns
    * the names of all known bridges.
    */
   async disown(): Promise<string[]> {

@@ -8,11 +8,11 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { encodeStoredMessage } from '../../../../packages/mqtt-broker/src/log/stored-message.js';
-import { RetainedTrie } from '../../../../packages/mqtt-broker/src/retained/retained-trie.js';
-import { AlarmStore } from '../../../../packages/mqtt-broker/src/silence/alarm-store.js';
-import { SilenceMonitor } from '../../../../packages/mqtt-broker/src/silence/silence-monitor.js';
-import { resolveWatchRules } from '../../../../packages/mqtt-broker/src/silence/watch-rules.js';
+import { RetainedTrie } from '../../../../packages/mqtt-broker/src/publishing/retained/retained-trie.js';
+import { AlarmStore } from '../../../../packages/mqtt-broker/src/publishing/silence/alarm-store.js';
+import { SilenceMonitor } from '../../../../packages/mqtt-broker/src/publishing/silence/silence-monitor.js';
+import { resolveWatchRules } from '../../../../packages/mqtt-broker/src/publishing/silence/watch-rules.js';
+import { encodeStoredMessage } from '../../../../packages/mqtt-broker/src/storage/log/stored-message.js';
 import { DAY, DEVICE_KINDS, type DeviceKind, HOUR } from './devices.js';
 
 interface SilenceSimulationReport {

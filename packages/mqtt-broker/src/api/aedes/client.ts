@@ -1,0 +1,448 @@
+// Our replacement for the aedes Client class. The library's class parses the socket itself, so it cannot represent our
+// connections.
+
+import { EventEmitter } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import { systemClock } from '@robustmq/stdx/clock';
+import type { AedesPublishPacket, Client as LibraryClient, Subscription } from 'aedes';
+import type { Decision } from '../../access/authorizer.js';
+import type { DeniedRequest } from '../../access/denial-cause.js';
+import type { ExtendedConnection } from '../../connection/aedes-extension-point.js';
+import { type LinkToSession, NO_PACKET } from '../../engine/contract/engine-contract.js';
+import type { ConnectPacket, PublishPacket, SubscriptionRequest, UnsubscribePacket } from '../../protocol/packets.js';
+import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
+import type { DeliveredMessage } from '../../sessions/delivery/in-process-message-types.js';
+import type { ClientObserver } from '../../sessions/delivery/session-connection-interface.js';
+import type { ActiveHandlers } from './active-handlers.js';
+import { asError, callHandler, type Done, type Handlers } from './default-handlers.js';
+import { checkedMessage } from './handler-changes.js';
+import { asSubscription, fromAedesSubscription, type PublishInput, REFUSED } from './packet-conversion.js';
+import type { HandlerCall } from './plugin-bindings.js';
+import { currentPlugin, recordPlugin, runAsBroker } from './plugin-context.js';
+import type { Operation } from './plugin-scheduler.js';
+
+/** The members of the aedes instance that its clients use. */
+export interface ClientOwner extends Handlers {
+  readonly id: string;
+  readonly clients: Readonly<Record<string, Client>>;
+  /** The longest keep alive in seconds; 0 is no limit. */
+  readonly keepaliveLimit: number;
+  /** The longest MQTT 3.1 client id, in characters. */
+  readonly maxClientsIdLength: number;
+  /** @internal Whether the instance has started the broker; otherwise it follows the rules of a host broker. */
+  readonly isStandalone: boolean;
+  /** @internal Whether the authenticate handler overrides the host's rule for clients without a user name. */
+  readonly admitsAnonymous: boolean;
+  /** @internal Whether the program has replaced the default handler. */
+  hasHandler(name: keyof Handlers): boolean;
+  /** @internal */
+  readonly active: ActiveHandlers;
+  /** @internal Reports a message on a topic that begins with `$`, which the subscription to `#` does not match. */
+  onUnobserved(client: Client | undefined, packet: PublishPacket): void;
+  /** @internal Runs a call of the program. The calls of plug-ins may be delayed or refused (plugin-scheduler.ts). */
+  perform<Input>(input: Input, operation: Operation<Input>, callback: Done | undefined): void;
+  /** @internal Logs a warning. Repetitions are suppressed. */
+  warn(plugin: string | undefined, message: string): void;
+  /** @internal */
+  onJoined(client: Client): void;
+  /** @internal */
+  onLeft(client: Client): void;
+  /** @internal Emits an event of the instance. */
+  tell(event: string, ...values: readonly unknown[]): void;
+  /** @internal Calls every listener; one that throws or rejects is logged. */
+  emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void;
+  /** @internal Publishes below `$SYS/<id>/`. */
+  announce(name: string, payload: string): void;
+  /** @internal */
+  numbered(message: DeliveredMessage): AedesPublishPacket;
+}
+
+/** The maximum number of calls that are queued until the client is connected. */
+const WAITING_MAX = 1000;
+
+interface WillSettings {
+  topicName: string;
+  readonly delaySeconds: number;
+}
+
+/** The fields of a client on which the broker depends. */
+interface Identity {
+  id: string;
+  clean: boolean;
+  version: number;
+  username: string | undefined;
+}
+
+const IN_AUTHENTICATE = 'assign it in authenticate, before the callback';
+const ADVICE = {
+  id: IN_AUTHENTICATE,
+  clean: IN_AUTHENTICATE,
+  username: 'assign it in authenticate, for a client that sends a user name and is no built-in user',
+  version: 'the client chooses it',
+  will: 'change packet.will in preConnect',
+} as const;
+
+interface Waiting {
+  readonly act: (link: LinkToSession) => void;
+  readonly done: Done;
+}
+
+/** One or more subscriptions, or a whole SUBSCRIBE packet. */
+export type SubscribeInput =
+  | Subscription
+  | readonly Subscription[]
+  | { readonly subscriptions: readonly Subscription[]; readonly messageId?: number | undefined };
+export type TopicFilterInput = string | Pick<Subscription, 'topic'>;
+/** One or more filters, or a whole UNSUBSCRIBE packet. */
+export type UnsubscribeInput =
+  | TopicFilterInput
+  | readonly TopicFilterInput[]
+  | { readonly subscriptions: readonly TopicFilterInput[] }
+  | { readonly unsubscriptions: readonly TopicFilterInput[]; readonly messageId?: number };
+
+/** Includes the fields that a program declares for the library's Client. */
+export interface Client
+  extends Omit<LibraryClient, keyof EventEmitter | 'broker' | 'connDetails' | 'subscriptions' | 'username'> {}
+
+export class Client extends EventEmitter implements ClientObserver {
+  /** Own properties, so that they are enumerable like those of aedes. */
+  static readonly #ACCESSORS: PropertyDescriptorMap = Object.fromEntries(
+    (['id', 'clean', 'version', 'username', 'will'] as const).map((field) => {
+      const accessor = {
+        enumerable: field !== 'will',
+        get(this: Client): unknown {
+          return Reflect.get(this.#identity, field);
+        },
+        set(this: Client, value: unknown): void {
+          this.#assign(field, value);
+        },
+      };
+      return [field, accessor];
+    }),
+  );
+
+  readonly broker: ClientOwner;
+  readonly conn: Duplex;
+  /** The request of a WebSocket. */
+  readonly req?: IncomingMessage;
+  /** The client's address, from a server factory or from the broker's listener. */
+  readonly connDetails: unknown;
+  /** Null until CONNECT is accepted by the preConnect handler. */
+  declare id: string;
+  /** The user name, once it is authenticated. */
+  declare username?: string | undefined;
+  declare clean: boolean;
+  declare version: number;
+  connecting = false;
+  connected = false;
+  connackSent = false;
+  closed = false;
+  /** Subscriptions by topic filter. */
+  readonly subscriptions: Record<string, Subscription> = Object.create(null);
+  /** @internal Set until the published handler calls back. The client's next message waits for this promise. */
+  publishing: Promise<void> | undefined;
+  /** @internal When emptyOutgoingQueue() was called, in milliseconds since 1970. Older messages are not sent. */
+  emptiedAtMs = 0;
+  /** @internal Why the connection ends, if the socket has failed or a handler has passed an error. */
+  failure: Error | undefined;
+  /**
+   * @internal The topic and delay of the client's will. The payload is not kept, because it is a view of the socket's
+   * buffer.
+   */
+  willSettings: WillSettings | undefined;
+  /** @internal Ends the connection. */
+  onClosing: () => void;
+  /** @internal Routes deliveries through authorizeForward. Idempotent. */
+  installForwardHandler: () => void = () => {};
+  /** @internal Applies the access rules of a host broker to subscribe(). */
+  maySubscribe: (request: SubscriptionRequest) => Decision | Promise<Decision> = () => 'allow';
+  /** @internal Records why a handler has refused a request, for the log and the events. */
+  explainDenial: (request: DeniedRequest, why: string) => void = () => {};
+  /** @internal The most recent call of a plug-in's handler for this client. */
+  lastCall: HandlerCall | undefined;
+  /** @internal Adds an event for a message that a plug-in has withheld from the client. */
+  reportWithheld: (topic: string, why: string) => void = () => {};
+  /** @internal Whether `conn` stands in for a socket that the broker owns. */
+  hasPlaceholder = false;
+  // The types of aedes omit null.
+  readonly #identity = { id: null, clean: true, version: null, username: undefined } as unknown as Identity;
+  readonly #active: ActiveHandlers;
+  #isIdentified = false;
+  #link: LinkToSession | undefined;
+  #waiting: Waiting[] = [];
+  /** QoS 1 packets in flight, for the event `ack`. */
+  readonly #sent = new Map<number, AedesPublishPacket>();
+  /** Callbacks of subscribe(), by their requests. */
+  readonly #subscribing = new Map<readonly SubscriptionRequest[], Done>();
+
+  /** @internal */
+  constructor(broker: ClientOwner, conn: Duplex, req?: IncomingMessage) {
+    super();
+    Object.defineProperties(this, Client.#ACCESSORS);
+    this.on('newListener', recordPlugin);
+    this.broker = broker;
+    this.#active = broker.active;
+    this.conn = conn;
+    if (req !== undefined) this.req = req;
+    this.connDetails = req === undefined ? null : (Reflect.get(req, 'connDetails') ?? null);
+    this.onClosing = () => conn.destroy();
+    conn.once('error', (error) => {
+      this.failure ??= error;
+    });
+  }
+
+  #assign(field: keyof typeof ADVICE, value: unknown): void {
+    if (value === Reflect.get(this.#identity, field)) return;
+    const isOpen = !this.#isIdentified && field !== 'version' && field !== 'will';
+    // aedes itself has no `username`, so its programs use the field freely.
+    if (isOpen || (field === 'username' && this.broker.isStandalone)) Reflect.set(this.#identity, field, value);
+    else this.#ignore(field, currentPlugin());
+  }
+
+  #ignore(field: keyof typeof ADVICE, plugin: string | undefined): void {
+    this.broker.warn(plugin, `an assignment to client.${field} is ignored: ${ADVICE[field]}`);
+  }
+
+  /** Sends a message to this client alone. Calls back when it is queued. */
+  publish(packet: PublishInput, callback?: Done): void {
+    const publish: Operation<PublishInput> = (given, done) => {
+      const message = parsed(() => checkedMessage(given), done);
+      if (message !== undefined) this.#whenConnected({ act: (link) => link.send(message), done });
+    };
+    this.broker.perform(packet, publish, callback);
+  }
+
+  subscribe(subscriptions: SubscribeInput, callback?: Done): void {
+    const subscribe: Operation<SubscribeInput> = (given, done) => {
+      const packet = parsed(() => subscribed(given), done);
+      if (packet === undefined) return;
+      const act = (link: LinkToSession) => void this.#subscribe(link, packet, done);
+      this.#whenConnected({ act, done: (error) => error && done(error) });
+    };
+    this.broker.perform(subscriptions, subscribe, callback);
+  }
+
+  async #subscribe(
+    link: LinkToSession,
+    { asked, packetId }: { readonly asked: readonly Subscription[]; readonly packetId: number },
+    done: Done,
+  ): Promise<void> {
+    const { broker } = this;
+    try {
+      const answers = await Promise.all(
+        asked.map((one) =>
+          callHandler<[Error | null, (Subscription | null)?], Subscription | null>(
+            (callback) => broker.authorizeSubscribe(this, one, callback),
+            (error, allowed) => {
+              if (error) throw error;
+              return Number(allowed?.qos) === REFUSED ? null : (allowed ?? null);
+            },
+          ),
+        ),
+      );
+      const subscriptions = answers.map((one, i) => fromAedesSubscription(one ?? at(asked, i)));
+      for (const { topicFilter, qos } of subscriptions)
+        if (typeof topicFilter !== 'string' || ![0, 1, 2].includes(qos))
+          throw new TypeError('a subscription must have a string as topic, and qos from 0 to 2');
+      const decisions = await Promise.all(subscriptions.map((one, i) => answers[i] && this.maySubscribe(one)));
+      if (this.closed) return done(new Error('connection closed'));
+      const refusals = decisions.map((one) => (one === 'allow' ? undefined : ReasonCode.notAuthorized));
+      this.#subscribing.set(subscriptions, done);
+      link.onSubscribe({ packetId, subscriptions, properties: undefined }, refusals);
+    } catch (error) {
+      done(asError(error));
+    }
+  }
+
+  unsubscribe(filters: UnsubscribeInput, callback?: Done): void {
+    const unsubscribe: Operation<UnsubscribeInput> = (given, done) => {
+      const packet = parsed(() => unsubscribed(given), done);
+      if (packet !== undefined) this.#whenConnected({ act: (link) => link.onUnsubscribe(packet), done });
+    };
+    this.broker.perform(filters, unsubscribe, callback);
+  }
+
+  /** Discards the QoS 1 and 2 messages that are queued for the client. */
+  emptyOutgoingQueue(done: () => void = () => {}): void {
+    this.emptiedAtMs = systemClock.wallTime();
+    this.installForwardHandler();
+    if (typeof done === 'function') done();
+  }
+
+  /** Ends the connection. A persistent session remains. */
+  close(done: () => void = () => {}): void {
+    if (!this.closed) runAsBroker(this.onClosing);
+    if (typeof done === 'function') done();
+  }
+
+  /** @internal Ends the connection and emits clientError. */
+  fail(error: Error): void {
+    this.failure ??= error;
+    this.close();
+  }
+
+  #whenConnected(waiting: Waiting): void {
+    const { act, done } = waiting;
+    if (this.closed) setImmediate(done, new Error('connection closed'));
+    else if (this.connected) {
+      assert(this.#link !== undefined, 'a connected client has a session');
+      act(this.#link);
+      done();
+    } else if (this.#waiting.length < WAITING_MAX) this.#waiting.push(waiting);
+    else
+      setImmediate(done, new Error(`more than ${WAITING_MAX} calls are queued for a client that is not connected yet`));
+  }
+
+  /** @internal Delays the client's next message until `handled` is settled. */
+  wait(handled: Promise<void>): void {
+    const over = handled
+      .catch((error: unknown) => this.fail(asError(error)))
+      .finally(() => {
+        if (this.publishing === over) this.publishing = undefined;
+      });
+    this.publishing = over;
+  }
+
+  // Called by the broker.
+
+  /** @internal */
+  begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
+    this.willSettings = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
+    Object.assign(this.#identity, { id: clientId, clean: cleanStart, version: protocolVersion });
+  }
+
+  /** @internal Ends the authentication, after which handlers cannot change the identity. */
+  identify(username: string | undefined): void {
+    this.#isIdentified = true;
+    const { username: assigned = username } = this.#identity;
+    if (assigned !== username && !this.broker.isStandalone) this.#ignore('username', this.lastCall?.plugin);
+    this.#identity.username = this.broker.isStandalone ? assigned : username;
+  }
+
+  /** @internal */
+  join(link: LinkToSession, connection: ExtendedConnection): void {
+    const { clientId: id, cleanStart: clean, version, username } = connection;
+    if (this.id === null) Object.assign(this.#identity, { id, clean, version }); // it connected before the instance existed
+    this.identify(username);
+    this.#link = link;
+    connection.observer = this;
+    this.#restoreSubscriptions();
+  }
+
+  /** A resumed session brings its subscriptions. */
+  #restoreSubscriptions(): void {
+    for (const filter of Object.keys(this.subscriptions)) delete this.subscriptions[filter];
+    for (const request of this.#link?.subscriptions?.() ?? [])
+      this.subscriptions[request.topicFilter] = asSubscription(request, this.version);
+  }
+
+  /** @internal CONNACK was written. */
+  ready(): void {
+    this.#restoreSubscriptions(); // authorizeSubscribe may have removed some subscriptions
+    this.connecting = false;
+    this.connected = true;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const one of waiting) this.#whenConnected(one);
+  }
+
+  /** @internal */
+  end(): void {
+    this.closed = true;
+    this.connecting = false;
+    this.connected = false;
+    this.#link = undefined;
+    this.#sent.clear();
+    if (this.hasPlaceholder) this.conn.destroy();
+    const gone = new Error('connection closed');
+    const waiting = [...this.#waiting.map(({ done }) => done), ...this.#subscribing.values()];
+    this.#waiting = [];
+    this.#subscribing.clear();
+    for (const done of waiting) setImmediate(done, gone);
+  }
+
+  /** @internal */
+  emitFailure(error: Error | undefined): void {
+    const failure = this.failure ?? error;
+    if (failure === undefined) return;
+    this.broker.emitOn(this, 'error', [failure]);
+    this.broker.tell(this.id === null ? 'connectionError' : 'clientError', this, failure);
+  }
+
+  /** @internal */
+  onPing(): void {
+    this.broker.tell('ping', { cmd: 'pingreq', length: 0 }, this);
+  }
+
+  /** @internal */
+  onSent(message: DeliveredMessage, packetId: number): void {
+    if (this.#active.observesAcks && message.qos === 1)
+      this.#sent.set(packetId, { ...this.broker.numbered(message), messageId: packetId });
+  }
+
+  /** @internal */
+  onAcknowledged(messageId: number, qos: 1 | 2): void {
+    if (!this.#active.observesAcks) return;
+    const packet =
+      qos === 1 ? (this.#sent.get(messageId) ?? { cmd: 'puback', messageId }) : { cmd: 'pubrel', messageId };
+    this.#sent.delete(messageId);
+    this.broker.tell('ack', packet, this);
+  }
+
+  /** @internal */
+  onSubscribed(requests: readonly SubscriptionRequest[], codes: readonly ReasonCode[]): void {
+    if (this.closed) return;
+    const answers = requests.map((request, i) => {
+      const code = at(codes, i);
+      const asked = asSubscription(request, this.version);
+      return { ...asked, qos: (isFailure(code) ? REFUSED : code) as Subscription['qos'] }; // aedes types omit 128
+    });
+    for (const one of answers) if (one.qos < REFUSED) this.subscriptions[one.topic] = one;
+    this.#subscribing.get(requests)?.();
+    this.#subscribing.delete(requests);
+    this.broker.tell('subscribe', answers, this);
+    this.broker.announce('new/subscribes', JSON.stringify({ clientId: this.id, subs: answers }));
+  }
+
+  /** @internal */
+  onUnsubscribed(topicFilters: readonly string[]): void {
+    for (const filter of topicFilters) delete this.subscriptions[filter];
+    if (topicFilters.length === 0) return;
+    this.broker.tell('unsubscribe', topicFilters, this);
+    this.broker.announce('new/unsubscribes', JSON.stringify({ clientId: this.id, subs: topicFilters }));
+  }
+}
+
+/** Returns the result of `parse`. If it throws, passes the error to `done` instead. */
+function parsed<Result>(parse: () => Result, done: Done): Result | undefined {
+  try {
+    return parse();
+  } catch (error) {
+    done(asError(error));
+    return undefined;
+  }
+}
+
+function subscribed(given: SubscribeInput): { readonly asked: readonly Subscription[]; readonly packetId: number } {
+  const { subscriptions, messageId = NO_PACKET } = 'subscriptions' in given ? given : { subscriptions: [given].flat() };
+  // the last entry for a filter wins
+  const asked = [...new Map(subscriptions.map((one) => [one.topic, { ...one, qos: one.qos ?? 0 }])).values()];
+  return { asked, packetId: checkedPacketId(messageId) };
+}
+
+function unsubscribed(given: UnsubscribeInput): UnsubscribePacket {
+  const { unsubscriptions, subscriptions, messageId = NO_PACKET } = Object(given);
+  const filters: readonly TopicFilterInput[] = unsubscriptions ?? subscriptions ?? [given].flat();
+  const topicFilters = filters.map((one) => (typeof one === 'string' ? one : one.topic));
+  if (topicFilters.some((one) => typeof one !== 'string')) throw new TypeError('a topic filter must be a string');
+  return { packetId: checkedPacketId(messageId), topicFilters, properties: undefined };
+}
+
+function checkedPacketId(messageId: number): number {
+  if (messageId === NO_PACKET || (Number.isInteger(messageId) && messageId > 0 && messageId <= 0xffff))
+    return messageId;
+  throw new TypeError('messageId must be a whole number from 1 to 65535');
+}

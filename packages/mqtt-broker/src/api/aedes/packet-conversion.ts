@@ -1,0 +1,102 @@
+// Converts between our packets and those of aedes.
+
+import type {
+  AedesPublishPacket,
+  ConnectPacket as GivenConnect,
+  PublishPacket as GivenPublish,
+  Subscription,
+} from 'aedes';
+import type { ConnectPacket, PublishPacket, QoS, SubscriptionRequest, Will } from '../../protocol/packets.js';
+import type { DeliveredMessage, LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
+import { addProperties, byName, fromAedesProperties, toAedesProperties } from './property-conversion.js';
+
+/** The argument of `publish()`: a topic, and other fields of a PUBLISH packet as needed. */
+export type PublishInput = Partial<Omit<GivenPublish, 'topic'>> & Pick<GivenPublish, 'topic'>;
+
+/** The MQTT 3 return code of a refused subscription. */
+export const REFUSED = 128;
+
+/** Identifies a message in aedes. */
+export interface MessageNumber {
+  readonly brokerId: string;
+  readonly brokerCounter: number;
+}
+
+export const bytesOf = (payload: string | Buffer | undefined): Buffer =>
+  typeof payload === 'string' ? Buffer.from(payload) : (payload ?? Buffer.alloc(0));
+
+export function asConnect(connect: ConnectPacket): GivenConnect {
+  const { protocolVersion, clientId, cleanStart: clean, keepAlive: keepalive, username, password, will } = connect;
+  const { properties } = connect;
+  return {
+    cmd: 'connect',
+    protocolId: protocolVersion === 3 ? 'MQIsdp' : 'MQTT',
+    protocolVersion,
+    clientId,
+    clean,
+    keepalive,
+    ...(username !== undefined && { username }),
+    ...(password !== undefined && { password }),
+    ...(will && { will: asWill(will) }),
+    ...(properties?.userProperties && { properties: { userProperties: byName(properties.userProperties) } }),
+  };
+}
+
+function asWill({ topicName: topic, payload, qos, retain, properties }: Will): NonNullable<GivenConnect['will']> {
+  const { willDelayInterval } = properties ?? {};
+  const more = { ...toAedesProperties(properties), ...(willDelayInterval !== undefined && { willDelayInterval }) };
+  return { topic, payload, qos, retain, ...(Object.keys(more).length > 0 && { properties: more }) };
+}
+
+/** Converts a client's PUBLISH to the aedes format. */
+export function asPublish(packet: PublishPacket): GivenPublish {
+  const { topicName: topic, payload, qos, retain, dup, packetId, properties } = packet;
+  const given: GivenPublish = { cmd: 'publish', topic, payload, qos, retain, dup };
+  if (qos > 0) given.messageId = packetId;
+  addProperties(given, properties);
+  return given;
+}
+
+/** Converts a message to the aedes format, for handlers, events and subscribers. */
+export function asMessage(message: DeliveredMessage, { brokerId, brokerCounter }: MessageNumber): AedesPublishPacket {
+  const { topicName: topic, payload, qos, retain, properties, publisherId } = message;
+  const given: AedesPublishPacket = {
+    cmd: 'publish',
+    brokerId,
+    brokerCounter,
+    topic,
+    payload,
+    qos,
+    retain,
+    dup: false,
+  };
+  if (publisherId) Object.assign(given, { clientId: publisherId });
+  // A program may reuse the objects that it has published, so only the properties of clients are converted later.
+  const converted = publisherId ? undefined : toAedesProperties(properties);
+  if (converted === undefined) addProperties(given, properties);
+  else given.properties = converted;
+  return given;
+}
+
+/** Converts a packet that the program publishes. */
+export function fromAedesPublish({ topic, payload, qos = 0, retain = false, properties }: PublishInput): LocalMessage {
+  const message = { topicName: topic, payload: bytesOf(payload), qos, retain };
+  if (properties == null) return message;
+  const { messageExpiryInterval } = properties;
+  return { ...message, properties: fromAedesProperties(properties), messageExpiryInterval };
+}
+
+export function asSubscription(request: SubscriptionRequest, version: number): Subscription {
+  const { topicFilter: topic, qos, noLocal: nl, retainAsPublished: rap, retainHandling: rh } = request;
+  return version === 5 ? { topic, qos, nl, rap, rh } : { topic, qos };
+}
+
+export function fromAedesSubscription({ topic, qos, nl, rap, rh }: Subscription): SubscriptionRequest {
+  return {
+    topicFilter: topic,
+    qos: qos as QoS, // 128 occurs only in SUBACK
+    noLocal: nl === true,
+    retainAsPublished: rap === true,
+    retainHandling: rh === 1 || rh === 2 ? rh : 0,
+  };
+}

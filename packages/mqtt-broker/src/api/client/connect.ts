@@ -1,0 +1,84 @@
+import { randomInt } from 'node:crypto';
+import { Backoff } from '@robustmq/stdx/backoff';
+import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { toLogger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { createPrng } from '@robustmq/stdx/prng';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { warnOfUnknownFields } from '../../protocol/application-message.js';
+import { check, MqttError } from '../../protocol/errors.js';
+import { optionalTimeout, QUEUE_OPTIONS, WorkerSet } from '../workers/worker-set.js';
+import type { Client, ConnectOptions } from './client-types.js';
+import { dialUrl } from './dial-socket.js';
+import { Publisher } from './publisher.js';
+import { RemoteQueues } from './remote-queues.js';
+import { type Network, ServerConnector } from './server-connector.js';
+
+const RECONNECT_MS = { firstMs: 200, longestMs: 3000 };
+/** How long a worker waits for its aborted handlers before it rejoins its queue, which could resend their jobs. */
+const ABORTED_MS_MAX = 10_000;
+const MISSING_QOS_WARNING =
+  'publish() without qos uses QoS 0, which no queue stores: pass qos: 1 for a job, or qos: 0 if the message may be lost';
+
+/**
+ * Connects to a RobustMQ server, to work on its queues and to publish jobs. It tries each address once. Errors:
+ * CONNECTION_CLOSED, NOT_AUTHORIZED, QUOTA_EXCEEDED, REQUEST_REFUSED, UNSUPPORTED_PROTOCOL_VERSION, INVALID_ARGUMENT.
+ */
+export function connect(options: ConnectOptions): Promise<Client> {
+  return connectOver({ clock: systemClock, dial: dialUrl }, options);
+}
+
+/** @internal */
+export async function connectOver(network: Network, options: ConnectOptions): Promise<Client> {
+  check.object('options', options);
+  const { clock } = network;
+  const logger = loggerForMistakes(toLogger(options.logger));
+  const unknownOptions = new UnknownOptions(logger);
+  unknownOptions.check('connect()', options, ['url', 'username', 'password', 'tls', 'logger']);
+  const connector = new ServerConnector(options, network);
+  const prng = createPrng(randomInt(2 ** 32));
+  const delays = (): Backoff => new Backoff(RECONNECT_MS, prng);
+  const queues = new RemoteQueues({ clock, logger, connector });
+  const workers = new WorkerSet(
+    { clock, logger, delays, abortedMsMax: ABORTED_MS_MAX, withHost: (act) => act(queues) },
+    'client',
+  );
+  const publisher = new Publisher({ clock, connector, delays });
+  const failures = new RateLimitedLog(clock, logger, { level: 'warn' });
+  await publisher.connect();
+
+  let closed: Promise<void> | undefined;
+  let hasWarnedOfQoS = false;
+  const close = async (given?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
+    const timeoutMs = optionalTimeout('timeoutMs', given?.timeoutMs);
+    closed ??= Promise.resolve(workers.close(timeoutMs)).then(() => publisher.close()); // a handler may still publish
+    if (timeoutMs !== undefined && (await waitAtMost(clock, timeoutMs, closed)) === 'late') {
+      workers.abort();
+      publisher.abort(`close() has waited for ${timeoutMs} ms`);
+    }
+    await closed;
+  };
+  return {
+    work: async (queue, topicFilter, handler, given) => {
+      const option = QUEUE_OPTIONS.find((name) => Reflect.get(Object(given), name) !== undefined);
+      if (option === undefined) return await workers.start(queue, topicFilter, handler, given);
+      const remedy = 'remove it here, and set it with robust-server queues add';
+      throw new MqttError('INVALID_OPTION', `${option} is an option of the queue, which the server has: ${remedy}`);
+    },
+    // As with an embedded broker, a failure that nobody awaits must not end the process.
+    publish: (message) => {
+      warnOfUnknownFields(message, unknownOptions);
+      if (!hasWarnedOfQoS && message?.topicName !== undefined && message.qos == null) {
+        hasWarnedOfQoS = true;
+        logger.warn({ topic: message.topicName }, MISSING_QOS_WARNING);
+      }
+      const published = publisher.publish(message);
+      published.catch((error: unknown) => failures.log({ error: errorMessage(error) }, 'publish() failed'));
+      return published;
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}

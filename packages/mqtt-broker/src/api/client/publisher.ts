@@ -1,0 +1,262 @@
+// Publishes a client's messages on one connection, which it opens again when a message needs it.
+//
+//   - Workers have their own connections, so a quota that delays a PUBLISH delays no acknowledgement of a job.
+//   - A lost connection fails all pending messages, including the unsent ones, which would otherwise overtake the rest.
+//   - Pending messages are sent again only if the server's DISCONNECT says that it has stored none of them.
+
+import { randomBytes } from 'node:crypto';
+import type { Backoff } from '@robustmq/stdx/backoff';
+import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { type Clock, keepProcessAliveFor, type Timer } from '@robustmq/stdx/clock';
+import { retry } from '@robustmq/stdx/retry';
+import { isLate } from '../../limits/process-pause-detection.js';
+import { type ApplicationMessage, checkedMessage, WIRE_LIMITS } from '../../protocol/application-message.js';
+import { MqttError } from '../../protocol/errors.js';
+import type { Properties, PublishPacket } from '../../protocol/packets.js';
+import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
+import { hasUserProperty, PUBLISHER_PROPERTY, UNSTORED_PROPERTY } from '../../protocol/worker-protocol.js';
+import { KEEP_ALIVE_SECONDS, refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
+
+const PENDING_MAX = { messages: 1_000_000, bytes: 512 * MiB };
+/** Packet id 65,535 is reserved for SUBSCRIBE and UNSUBSCRIBE. */
+const PACKET_ID_MAX = 65_534;
+/** How long a reconnect is retried. Longer than the failover of a cluster. */
+const RECONNECT_MS_MAX = 30_000;
+/**
+ * How long a refused login is retried. A password function may return its cached token for some seconds after the
+ * server regards it as expired.
+ */
+const REFUSED_MS_MAX = 10_000;
+/** How long to wait for an acknowledgement. Longer than a quota can delay a message, which is half the keep alive. */
+const STALL_MS_MAX = 40_000;
+
+/** How often in a row the pending messages are sent again on a new connection without any being acknowledged. */
+const RESENDS_MAX = 20;
+
+interface PublisherDeps {
+  readonly clock: Clock;
+  readonly connector: ServerConnector;
+  readonly delays: () => Backoff;
+}
+
+interface Pending {
+  readonly packet: Omit<PublishPacket, 'packetId'>;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Publisher {
+  readonly #deps: PublisherDeps;
+  /** The same for all connections, because a queue with the strategy `hash_client` orders jobs by client id. */
+  readonly #clientId = `publisher-${randomBytes(8).toString('hex')}`;
+  readonly #unsent = new BoundedQueue<Pending>(PENDING_MAX.messages);
+  readonly #inflight = new Map<number, Pending>();
+  /** Unacknowledged messages of a lost connection, in reverse order. They are sent before `#unsent`. */
+  #toResend: Pending[] = [];
+  /** The resends in a row since a message was last acknowledged or failed. */
+  #resends = 0;
+  /** Aborts the attempts to connect. */
+  #connecting = new AbortController();
+  readonly #aborted = new AbortController();
+  #pendingBytes = 0;
+  #lastPacketId = 0;
+  /** The open connection, if any. `window` is the number of messages that may be in flight on it. */
+  #link: { readonly connection: ServerConnection; readonly window: number } | 'connecting' | undefined;
+  #stallTimer: Timer | undefined;
+  /** Since when the pending messages have waited for an acknowledgement. */
+  #progressAtMs = 0;
+  /** Set by close(), and called when no message is pending. */
+  #onIdle: (() => void) | undefined;
+
+  constructor(deps: PublisherDeps) {
+    this.#deps = deps;
+  }
+
+  async connect(): Promise<void> {
+    this.#connecting = new AbortController(); // a new one each time, because sockets never remove their abort listeners
+    const { connection, connack } = await this.#deps.connector.open({
+      clientId: this.#clientId,
+      pingSeconds: KEEP_ALIVE_SECONDS,
+      properties: { userProperties: [PUBLISHER_PROPERTY] },
+      signal: this.#connecting.signal,
+      events: {
+        onPublish: ({ qos, packetId }) => {
+          // The server may have subscribed this client automatically.
+          if (qos === 1 && typeof this.#link === 'object') this.#link.connection.acknowledge(packetId);
+        },
+        onPuback: (packetId, reasonCode, properties) => this.#onPuback(packetId, reasonCode, properties),
+        onClosed: (why, properties) => this.#onClosed(why, properties),
+      },
+    });
+    connection.assertOpen();
+    connection.onDrain = () => this.#send();
+    this.#progressAtMs = this.#deps.clock.now();
+    this.#link = { connection, window: Math.min(connack.properties?.receiveMaximum ?? PACKET_ID_MAX, PACKET_ID_MAX) };
+  }
+
+  async publish(message: ApplicationMessage): Promise<void> {
+    if (this.#onIdle !== undefined || this.#aborted.signal.aborted)
+      throw new MqttError('ENGINE_CLOSED', 'publish() after close(): this client is closed');
+    const packet = packetOf(message);
+    if (this.#unsent.isFull || this.#pendingBytes + packet.payload.length > PENDING_MAX.bytes)
+      throw new MqttError('QUOTA_EXCEEDED', 'too many messages wait for the server: await earlier calls of publish()');
+    this.#pendingBytes += packet.payload.length;
+    if (this.#isIdle) this.#progressAtMs = this.#deps.clock.now();
+    await new Promise<void>((resolve, reject) => {
+      this.#unsent.push({ packet, resolve, reject });
+      this.#send();
+    });
+  }
+
+  async close(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+      this.#notifyIfIdle();
+    });
+    if (typeof this.#link === 'object') await this.#link.connection.closeGracefully('the client was closed');
+  }
+
+  /** Fails the pending messages and all later ones. */
+  abort(why: string): void {
+    const error = new MqttError('CONNECTION_CLOSED', `${why}; the message was not stored`);
+    this.#aborted.abort(error);
+    if (typeof this.#link === 'object') this.#link.connection.close(why);
+    else this.#connecting.abort(error);
+    this.#failAll(error);
+  }
+
+  #send(): void {
+    if (this.#link === undefined && !this.#isIdle) void this.#reconnect();
+    if (typeof this.#link !== 'object') return;
+    const { connection, window } = this.#link;
+    while (this.#inflight.size < window && !connection.isFull) {
+      const pending = this.#takeNext();
+      if (pending === undefined) break;
+      const packetId = pending.packet.qos === 0 ? 0 : this.#nextPacketId();
+      if (connection.publish({ ...pending.packet, packetId }, connection.packetBytesMax) === 'too large') {
+        const why = `the message exceeds the server's maximum packet size of ${connection.packetBytesMax} bytes`;
+        this.#settle(pending, new MqttError('PACKET_TOO_LARGE', why));
+      } else if (packetId === 0) this.#settle(pending);
+      else this.#inflight.set(packetId, pending);
+    }
+    this.#watchForStall(connection);
+    this.#notifyIfIdle();
+  }
+
+  #takeNext(): Pending | undefined {
+    return this.#toResend.pop() ?? this.#unsent.shift();
+  }
+
+  async #reconnect(): Promise<void> {
+    const { clock, connector, delays } = this.#deps;
+    this.#link = 'connecting';
+    let refusedAtMs: number | undefined;
+    const isRetryable = (error: unknown): boolean => {
+      if (!(error instanceof MqttError)) return false;
+      if (error.code !== 'NOT_AUTHORIZED') return error.next !== 'never';
+      refusedAtMs ??= clock.now();
+      return connector.hasPasswordFunction && clock.now() - refusedAtMs < REFUSED_MS_MAX;
+    };
+    const connected = retry(() => this.connect(), {
+      clock,
+      signal: this.#aborted.signal,
+      delays: delays(),
+      deadlineMs: clock.now() + RECONNECT_MS_MAX,
+      isRetryable,
+    });
+    await keepProcessAliveFor(clock, connected).then(
+      () => this.#send(),
+      (error: unknown) => this.#failAll(error),
+    );
+  }
+
+  /** Closes the connection if acknowledgements stop, because a server that answers pings may still store nothing. */
+  #watchForStall(connection: ServerConnection): void {
+    if (this.#stallTimer !== undefined || this.#isIdle) return;
+    const { clock } = this.#deps;
+    const remainingMs = (): number => this.#progressAtMs + STALL_MS_MAX - clock.now();
+    const dueMs = this.#progressAtMs + STALL_MS_MAX;
+    this.#stallTimer = clock.setTimer(Math.max(0, remainingMs()), () => {
+      this.#stallTimer = undefined;
+      // A late timer means that this process was blocked, not the server.
+      if (isLate(clock, dueMs)) this.#progressAtMs = clock.now();
+      if (this.#isIdle || remainingMs() > 0) this.#watchForStall(connection);
+      else connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
+    });
+  }
+
+  #nextPacketId(): number {
+    do this.#lastPacketId = (this.#lastPacketId % PACKET_ID_MAX) + 1;
+    while (this.#inflight.has(this.#lastPacketId));
+    return this.#lastPacketId;
+  }
+
+  #onPuback(packetId: number, reasonCode: ReasonCode, properties: Properties | undefined): void {
+    const pending = this.#inflight.get(packetId);
+    if (pending === undefined) return;
+    this.#inflight.delete(packetId);
+    const what = (): string => `the message to ${JSON.stringify(pending.packet.topicName)}`;
+    this.#settle(pending, isFailure(reasonCode) ? refusal(what(), reasonCode, properties) : undefined);
+    this.#send();
+  }
+
+  #onClosed(cause: MqttError, properties: Properties | undefined): void {
+    if (hasUserProperty(properties, UNSTORED_PROPERTY) && !this.#isIdle && this.#resends++ < RESENDS_MAX) {
+      this.#dropLink();
+      this.#send();
+      return;
+    }
+    const { reasonCode } = cause;
+    const code = reasonCode === ReasonCode.messageRateTooHigh ? 'RATE_EXCEEDED' : cause.code;
+    const text = `${cause.message}; the message may or may not have been stored`;
+    this.#failAll(new MqttError(code, text, { cause, reasonCode }));
+  }
+
+  #dropLink(): void {
+    this.#link = undefined;
+    this.#stallTimer?.cancel();
+    this.#stallTimer = undefined;
+    this.#toResend = this.#toResend.concat([...this.#inflight.values()].reverse());
+    this.#inflight.clear();
+  }
+
+  #failAll(error: unknown): void {
+    this.#dropLink();
+    for (let next = this.#takeNext(); next !== undefined; next = this.#takeNext()) this.#settle(next, error);
+    this.#notifyIfIdle();
+  }
+
+  #settle({ packet, resolve, reject }: Pending, error?: unknown): void {
+    this.#pendingBytes -= packet.payload.length;
+    this.#progressAtMs = this.#deps.clock.now();
+    this.#resends = 0;
+    if (error === undefined) resolve();
+    else reject(error);
+  }
+
+  get #isIdle(): boolean {
+    return this.#inflight.size + this.#toResend.length + this.#unsent.length === 0;
+  }
+
+  #notifyIfIdle(): void {
+    if (this.#isIdle) this.#onIdle?.();
+  }
+}
+
+/** Errors: INVALID_OPTION, TOPIC_NAME_INVALID, PACKET_TOO_LARGE. */
+function packetOf(message: ApplicationMessage): Pending['packet'] {
+  const { topicName, payload, qos, retain, properties, messageExpiryInterval } = checkedMessage(message, WIRE_LIMITS);
+  if (qos === 2) throw new MqttError('INVALID_OPTION', 'the client does not publish at QoS 2: use QoS 1, as queues do');
+  const hasProperties = (properties ?? messageExpiryInterval) !== undefined;
+  return {
+    topicName,
+    payload: typeof message.payload === 'string' ? payload : Buffer.from(payload), // the caller may reuse its buffer
+    qos,
+    retain,
+    dup: false,
+    properties: hasProperties
+      ? { ...properties, ...(messageExpiryInterval !== undefined && { messageExpiryInterval }) }
+      : undefined,
+  };
+}

@@ -1,0 +1,155 @@
+// Validates in-process publishes and subscriptions like those of clients.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { PendingCalls } from '@robustmq/stdx/pending-calls';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { type Durability, StorageError } from '@robustmq/storage-adapter';
+import { PRESENCE } from '../../access/reserved-topics.js';
+import type { SessionEngine } from '../../engine/contract/engine-contract.js';
+import { RateLimitedEventLog } from '../../limits/rate-limited-event-log.js';
+import {
+  type ApplicationMessage,
+  checkedMessage,
+  shown,
+  warnOfUnknownFields,
+  whyUnwanted,
+} from '../../protocol/application-message.js';
+import { isGroupDeadLetter } from '../../protocol/dead-letter-format.js';
+import { check, MqttError } from '../../protocol/errors.js';
+import { parseTopicFilter, type TopicLimits } from '../../protocol/topic-filter.js';
+import type {
+  LocalMessage,
+  MessageListener,
+  SubscriptionScope,
+} from '../../sessions/delivery/in-process-message-types.js';
+
+export interface InProcessPubSubDeps {
+  readonly limits: TopicLimits;
+  readonly presence: boolean;
+  readonly clock: Clock;
+  readonly calls: PendingCalls;
+  readonly logger: Logger;
+  /** The durability of the storage, if known. */
+  readonly durability: Durability | undefined;
+}
+
+export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
+  readonly #engine: Pick<SessionEngine, 'publish' | 'subscribe'>;
+  readonly #limits: TopicLimits;
+  readonly #presence: boolean;
+  readonly #calls: PendingCalls;
+  readonly #logger: Logger;
+  readonly #unknownOptions: UnknownOptions;
+  readonly #durability: Durability | undefined;
+  readonly #refusals: RateLimitedEventLog<'publish()' | 'subscribe()'>;
+  /** `closedAndReported`: the warning about calls after close() has been logged. */
+  #state: 'open' | 'closed' | 'closedAndReported' = 'open';
+
+  constructor(engine: Pick<SessionEngine, 'publish' | 'subscribe'>, deps: InProcessPubSubDeps) {
+    this.#engine = engine;
+    this.#limits = deps.limits;
+    this.#presence = deps.presence;
+    this.#calls = deps.calls;
+    this.#logger = deps.logger;
+    this.#unknownOptions = new UnknownOptions(deps.logger);
+    this.#durability = deps.durability;
+    this.#refusals = new RateLimitedEventLog(deps.clock, (call, fields) =>
+      deps.logger.warn(fields, `${call} was called with an invalid argument and has no effect`),
+    );
+  }
+
+  publish(message: ApplicationMessage): Promise<void> {
+    const isOpen = this.#state === 'open';
+    if (!isOpen) this.#warnClosed('publish()');
+    let checked: LocalMessage;
+    try {
+      checked = this.check(message);
+    } catch (error) {
+      this.#refusals.count('publish()', { error: errorMessage(error) });
+      return markHandled(Promise.reject(error));
+    }
+    warnOfUnknownFields(message, this.#unknownOptions);
+    return isOpen ? this.#calls.track(this.#engine.publish(checked)) : markHandled(this.#publishLate(checked));
+  }
+
+  /** Throws if publish() would refuse the message as invalid. */
+  check(message: ApplicationMessage): LocalMessage {
+    const checked = checkedMessage(message, this.#limits);
+    const { topicName } = checked;
+    if (!topicName.startsWith('$')) return checked;
+    const target = topicName.replace(/^\$delayed\/\d+\//, '');
+    const isPresence = this.#presence && target.startsWith(PRESENCE);
+    if (!isPresence && !isGroupDeadLetter(target)) return checked;
+    const why = `topics below ${isPresence ? '$presence' : '$refused/$share'} are reserved for the broker`;
+    throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
+  }
+
+  /**
+   * Publishes after close(). If storage is still open, the message is stored for persistent sessions and as a retained
+   * message.
+   */
+  async #publishLate(message: LocalMessage): Promise<void> {
+    try {
+      await this.#engine.publish(message);
+    } catch (error) {
+      const isClosed = error instanceof StorageError && error.code === 'CLOSED';
+      if (isClosed && this.#durability === 'memory') return; // in-memory state ended with the broker
+      const place = `publish() to ${shown(message.topicName)} after close()`;
+      throw new MqttError('ENGINE_CLOSED', `${place}: the message is not stored: ${errorMessage(error)}`, {
+        cause: error,
+      });
+    }
+  }
+
+  subscribe(topicFilter: string, listener: MessageListener, from?: SubscriptionScope): () => void {
+    if (this.#state !== 'open') this.#warnClosed('subscribe()');
+    if (typeof listener !== 'function')
+      throw new MqttError(
+        'INVALID_OPTION',
+        'subscribe() takes a topic filter and a listener: a function that receives the messages',
+      );
+    if (typeof topicFilter !== 'string')
+      throw new MqttError(
+        'TOPIC_FILTER_INVALID',
+        `subscribe(${shown(topicFilter)}): the topic filter must be a string`,
+      );
+    check.oneOf('from', from ?? 'all brokers', ['all brokers', 'this broker']);
+    const why = whyInvalidFilter(topicFilter, this.#limits);
+    if (why === undefined) return this.#engine.subscribe(topicFilter, listener, from);
+    this.#refusals.count('subscribe()', { error: `subscribe(${shown(topicFilter)}): ${why}` });
+    return () => {};
+  }
+
+  /** Marks the broker as closed, so that later calls log a warning. */
+  close(): void {
+    this.#state = 'closed';
+  }
+
+  /** Logs only once that the broker is closed, because a timer may keep calling until the process exits. */
+  #warnClosed(call: string): void {
+    if (this.#state === 'closedAndReported') return;
+    this.#state = 'closedAndReported';
+    this.#logger.warn(
+      `${call} was called after close(): no client is connected, and a message is stored only if storage is still open. Stop the caller before closing the broker`,
+    );
+  }
+}
+
+/**
+ * Marks the promise as handled, so that Node does not exit if it rejects. A timer that fires after close(), or an
+ * invalid topic name from a database, should not crash the application. Callers that await the promise still receive
+ * the error.
+ */
+function markHandled(published: Promise<void>): Promise<void> {
+  published.catch(() => {});
+  return published;
+}
+
+function whyInvalidFilter(topicFilter: string, limits: TopicLimits): string | undefined {
+  const target = parseTopicFilter(topicFilter, limits);
+  if (target.kind === 'invalid') return target.why;
+  if (target.kind !== 'plain') return `prefixes such as $share/ and $replay/ are for clients; consume() reads streams`;
+  return whyUnwanted(topicFilter);
+}

@@ -1,0 +1,171 @@
+// Moves a broker's clients to its peers at an even rate, so that the peers are not overloaded.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { isBridge } from '../access/bridge-client-id.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Connection } from './connection.js';
+import { WorkerDrain } from './worker-drain.js';
+
+export interface RebalanceOptions {
+  /**
+   * The period over which clients are disconnected. The rate is at least 100 per second, so a few clients take less
+   * time. Default 10,000.
+   */
+  readonly durationMs?: number | undefined;
+  /** @deprecated Use `durationMs`. */
+  readonly overMs?: number | undefined;
+  /**
+   * The Server Reference for MQTT 5 clients: `broker-2:1883`, or a space-separated list, which is rotated for each
+   * client. Default: none, so clients must know other addresses.
+   */
+  readonly serverReference?: string | undefined;
+}
+
+export interface DrainOptions extends RebalanceOptions {
+  /** How long to keep accepting clients, so that load balancers have time to notice the drain. Default 0. */
+  readonly delayMs?: number | undefined;
+}
+
+const durationOf = ({ durationMs, overMs }: RebalanceOptions): number => durationMs ?? overMs ?? 10_000;
+
+/** Whether a peer accepts clients. `unreachable`: such peers exist, but none is currently reachable. */
+export type PeerAvailability = 'available' | 'unreachable' | 'none';
+
+interface DrainedBroker {
+  readonly clock: Clock;
+  readonly connections: Iterable<Connection> & { readonly size: number };
+  readonly peerAvailability: () => PeerAvailability;
+  readonly closeListeners: () => void;
+  /** Whether the wills of earlier disconnects have piled up. Default: never. */
+  readonly isCongested?: () => boolean;
+  /** Reports each worker that connects, until the returned function is called. */
+  readonly watchWorkers: (onConnected: (worker: Connection) => void) => () => void;
+}
+
+const PER_SECOND_MIN = 100;
+const STEP_MS = 50;
+/**
+ * How many consecutive steps (2.5 seconds) to wait for unreachable peers. The limit counts steps, not time. After this
+ * process stalls, peers appear unreachable for a moment, and a time limit could already have run out during the stall.
+ */
+const UNREACHABLE_STEPS_MAX = 50;
+assert(PER_SECOND_MIN * STEP_MS >= 1000, 'each step must disconnect at least one client');
+
+/** The next step: disconnect clients, pause, or stop. */
+type Step = 'go' | 'wait' | 'end';
+
+/** Returns a function that decides the next step. Call it once per step. */
+function stepsWhile(peerAvailability: () => PeerAvailability, onGo: () => void): () => Step {
+  let unreachable = 0;
+  return () => {
+    const answer = peerAvailability();
+    unreachable = answer === 'unreachable' ? unreachable + 1 : 0;
+    if (answer !== 'available')
+      return answer === 'unreachable' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
+    onGo();
+    return 'go';
+  };
+}
+
+/** Drains the broker. Resolves when no client is left, no peer accepts clients, or the signal aborts. */
+export async function drainBroker(
+  broker: DrainedBroker,
+  { delayMs = 0, ...options }: DrainOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, connections, peerAvailability, closeListeners, watchWorkers } = broker;
+  const durationMs = durationOf(options);
+  const untilMs = clock.now() + delayMs;
+  const reference = rotating(options.serverReference);
+  const leave = (connection: Connection) => send(connection, reference(), ReasonCode.serverShuttingDown);
+  const workers = new WorkerDrain(clock, leave);
+  const look = stepsWhile(peerAvailability, () => workers.step(untilMs + durationMs));
+  const next = () => (connections.size === 0 || signal.aborted ? 'end' : look());
+  if (peerAvailability() !== 'none') for (const one of connections) if (isWorker(one)) workers.add(one);
+  // A load balancer would send a new worker here again until the listeners close.
+  const unwatch = watchWorkers((worker) => workers.add(worker, untilMs));
+  try {
+    while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
+    if (signal.aborted) return;
+    closeListeners();
+    const paced = (): Step => {
+      const step = next();
+      return step === 'go' && broker.isCongested?.() ? 'wait' : step;
+    };
+    await evenly([...connections], { clock, durationMs, next: paced }, (one) => workers.has(one) || leave(one));
+    while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
+  } finally {
+    unwatch();
+    workers.cancel();
+  }
+}
+
+const isWorker = ({ remoteWorker }: Connection): boolean => remoteWorker !== undefined;
+
+/**
+ * Disconnects up to `count` clients, as long as a peer accepts clients. Resolves when they have been notified. Bridges
+ * are skipped because they connect only to their own node's broker.
+ */
+export async function rebalanceClients(
+  { clock, connections, peerAvailability }: Omit<DrainedBroker, 'closeListeners' | 'watchWorkers'>,
+  { count, serverReference, ...options }: RebalanceOptions & { readonly count: number },
+): Promise<void> {
+  const chosen = [...connections]
+    .filter(({ phase, clientId }) => phase === 'attached' && !isBridge(clientId))
+    .slice(0, count);
+  const reference = rotating(serverReference);
+  const leave = (connection: Connection) =>
+    send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
+  const durationMs = durationOf(options);
+  const deadlineMs = clock.now() + durationMs;
+  const workers = new WorkerDrain(clock, leave);
+  const next = stepsWhile(peerAvailability, () => workers.step(deadlineMs));
+  for (const worker of chosen.filter(isWorker)) workers.add(worker);
+  await evenly(chosen, { clock, durationMs, next }, (one) => isWorker(one) || leave(one));
+  while (!workers.isDone && next() !== 'end') await pause(clock, STEP_MS);
+  workers.cancel();
+}
+
+/** Rotates the server list on each call, because clients connect to the first server listed. */
+function rotating(serverReference: string | undefined): () => string | undefined {
+  const servers = serverReference?.split(' ').filter(Boolean) ?? [];
+  if (servers.length < 2) return () => serverReference;
+  let turn = 0;
+  return () => {
+    const first = turn++ % servers.length;
+    return [...servers.slice(first), ...servers.slice(0, first)].join(' ');
+  };
+}
+
+function send(connection: Connection, serverReference: string | undefined, otherwise: ReasonCode, text?: string): void {
+  connection.afterAnswering(() => {
+    if (serverReference !== undefined && connection.phase === 'attached')
+      connection.redirect({ kind: 'now', serverReference });
+    else connection.disconnect(otherwise, 'operator', text);
+  });
+}
+
+interface Pace {
+  readonly clock: Clock;
+  readonly durationMs: number;
+  readonly next: () => Step;
+}
+
+async function evenly<Item>(items: readonly Item[], { clock, durationMs, next }: Pace, visit: (item: Item) => void) {
+  const tookMs = Math.min(durationMs, (items.length * 1000) / PER_SECOND_MIN);
+  let beganMs = clock.now();
+  let visited = 0;
+  for (let step = next(); visited < items.length && step !== 'end'; step = next()) {
+    const nowMs = clock.now();
+    if (step === 'go') {
+      const part = (nowMs - beganMs + STEP_MS) / tookMs;
+      const due = part < 1 ? Math.ceil(items.length * part) : items.length; // all at once if tookMs is 0
+      for (const item of items.slice(visited, due)) visit(item);
+      visited = due;
+    }
+    if (visited < items.length) await pause(clock, STEP_MS);
+    if (step === 'wait') beganMs += clock.now() - nowMs; // avoid a burst after the pause
+  }
+}

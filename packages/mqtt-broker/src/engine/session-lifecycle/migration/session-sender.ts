@@ -1,0 +1,141 @@
+// The sending side of a session migration: hands a session to the peer that its client has connected to.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { HandOverSession, PeerSessionRequest } from '../../../cluster/session-takeover.js';
+import type { TransferredSession } from '../../../cluster/session-transfer-format.js';
+import { MqttError } from '../../../protocol/errors.js';
+import type { ReplaySubscriptions } from '../../../publishing/streams/replay-subscriptions.js';
+import type { WillPublisher } from '../../../publishing/will/will-publisher.js';
+import type { CursorCommitter } from '../../../sessions/state/cursor-committer.js';
+import type { Session } from '../../../sessions/state/session.js';
+import { isFenced } from '../../../sessions/state/session-record-writer.js';
+import type { DispatchedOffsets } from '../../../storage/log/dispatched-offsets.js';
+import type { RetainedOnSubscribe } from '../../subscribe/retained-on-subscribe.js';
+import type { SubscribeHandler } from '../../subscribe/subscribe-handler.js';
+import type { SessionLifecycle, TransferOutcome } from '../session-lifecycle.js';
+import { ownerOf, type SessionOwners } from '../session-owner.js';
+import type { SessionRegistry } from '../session-registry.js';
+import { stateOf } from '../unreleased-packets.js';
+import { waitUntil } from './log-end-catch-up.js';
+import type { PendingWrites } from './pending-writes.js';
+
+interface PackDeps {
+  readonly clock: Clock;
+  readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
+  readonly cursors: Pick<CursorCommitter, 'suspend'>;
+  readonly replays: Pick<ReplaySubscriptions, 'commit'>;
+  readonly retainedOnSubscribe: Pick<RetainedOnSubscribe, 'recordForHandover'>;
+  readonly subscriptions: Pick<SubscribeHandler, 'started'>;
+  /** Returns whether an append was abandoned with an unknown outcome. */
+  readonly hasAbandonedAppend: () => boolean;
+}
+
+interface SessionSenderDeps extends PackDeps {
+  readonly sameUserOnly: boolean;
+  readonly owners: SessionOwners;
+  readonly logger: Logger;
+  readonly registry: SessionRegistry;
+  readonly lifecycle: SessionLifecycle;
+  readonly pendingWrites: PendingWrites;
+  readonly wills: Pick<WillPublisher, 'expedite' | 'onMoved'>;
+}
+
+type Reply = Parameters<HandOverSession>[1];
+
+export class SessionSender {
+  readonly #deps: SessionSenderDeps;
+
+  constructor(deps: SessionSenderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Answers a peer's request for a session (see HandOverSession). Never rejects. */
+  async handOver(request: PeerSessionRequest, reply: Reply): Promise<void> {
+    const { clientId } = request;
+    await this.#deps.registry
+      .withLock(clientId, () => this.#handOver(request, reply))
+      .catch((error: unknown) => this.#logFailure(clientId, error));
+  }
+
+  async #handOver(request: PeerSessionRequest, reply: Reply): Promise<void> {
+    const { clientId, cleanStart, username, asker } = request;
+    const { registry, lifecycle, pendingWrites, wills, owners } = this.#deps;
+    if (lifecycle.isClosed) return; // a peer adopts the session after this broker stops
+    const known = registry.get(clientId);
+    if (request.sameUserOnly || this.#deps.sameUserOnly) {
+      const isForbidden = owners.isForbidden(clientId, ownerOf(known), username);
+      const anonymous = request.checksAdoption ? owners.subscriptionsToAdopt(known, username) : [];
+      if (isForbidden || anonymous.length > 0) {
+        await reply(isForbidden ? 'forbidden' : { anonymous });
+        return;
+      }
+    }
+    const session = known && (await lifecycle.takeOver(known, { cleanStart, username, address: 'another node' }));
+    if (session === undefined) {
+      wills.expedite(clientId);
+      await pendingWrites.settled(clientId); // preserves the client's publish order
+      wills.onMoved(clientId);
+      await reply(undefined);
+    } else await lifecycle.handOver(session, asker, () => this.#transfer(session, reply));
+  }
+
+  async #transfer(session: Session, reply: Reply): Promise<TransferOutcome> {
+    try {
+      return await reply(await pack(session, this.#deps));
+    } catch (error) {
+      this.#logFailure(session.clientId, error);
+      return { is: isFenced(error) ? 'fenced' : 'unsent' };
+    }
+  }
+
+  /** The peer gets no response and refuses its client. */
+  #logFailure(clientId: string, error: unknown): void {
+    this.#deps.logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be handed over to a peer');
+  }
+}
+
+/**
+ * Collects the state that a peer needs to resume an offline session. Errors: SESSION_ELSEWHERE, SESSION_FENCED,
+ * MetaError.
+ */
+export async function pack(
+  session: Session,
+  { clock, dispatched, cursors, replays, retainedOnSubscribe, subscriptions, hasAbandonedAppend }: PackDeps,
+): Promise<TransferredSession> {
+  const { durable, incoming, writer } = session;
+  assert(durable, 'a migrating session must be persistent');
+  const isStoring = () =>
+    Array.from(incoming.entries()).some(([, { kind }]) => kind === 'storing' || kind === 'releasing');
+  await waitUntil(clock, () => !isStoring(), 'messages of the client are still being stored');
+  await waitUntil(clock, () => !durable.holdsReplays, 'the session log does not have all messages for the client yet');
+  await waitUntil(clock, () => !subscriptions.started(session), 'storage has not told where a new subscription starts');
+  await replays.commit(session); // the peer reads the replay cursors from storage
+  if (hasAbandonedAppend())
+    throw new MqttError(
+      'SESSION_ELSEWHERE',
+      'this broker is stopping, and only its log shows which messages are stored',
+    );
+  if (session.hasUnsaved) await session.saveSubscriptions(); // the peer takes them as stored
+  await writer.whenIdle();
+  if (writer.revision === undefined) await writer.save(); // the peer needs a revision to replace
+  cursors.suspend(durable);
+  return {
+    record: session.record(),
+    revision: writer.revision,
+    subscriptions: Array.from(session.subscriptions.values(), ({ record }) =>
+      retainedOnSubscribe.recordForHandover(record),
+    ),
+    ends: dispatched.ends(),
+    unread: durable.unackedRanges(),
+    sentBelow: durable.sentBelow(),
+    saved: session.keepsInflight ? durable.saveInflight() : undefined,
+    handshakes: stateOf(session)?.kept ?? [],
+    received: Array.from(incoming.entries()).flatMap(([packetId, packet]) =>
+      packet.kind === 'received' && packet.peersReached !== 'some' ? [packetId] : [],
+    ),
+    contents: [...incoming.contents],
+  };
+}

@@ -1,0 +1,134 @@
+// Keeps the components that route and deliver messages in step with a session: the subscription index, share groups,
+// retained delivery, replays and cursors.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { ChangedSubscriptions } from '../../cluster/changed-subscriptions.js';
+import type { MigrationKnowledge } from '../../cluster/filter-announcer.js';
+import type { PagedRetainedDelivery } from '../../publishing/retained/paged-retained-delivery.js';
+import type { SessionOrders } from '../../publishing/retained/session-orders.js';
+import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
+import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
+import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
+import type { LinkToClient, Session } from '../../sessions/state/session.js';
+import type { StaleRecordCleanup } from '../../sessions/state/stale-record-cleanup.js';
+import type { SessionIndex } from '../../sessions/state/subscription-index-types.js';
+import type { GroupCoordinator } from '../../share-groups/coordinator/group-coordinator.js';
+import type { ShareDispatcher } from '../../share-groups/dispatch/share-dispatcher.js';
+import type { MemberInboxes } from '../../share-groups/members/member-inboxes.js';
+import type { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
+import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import type { PendingWrites } from './migration/pending-writes.js';
+
+interface SessionRoutingDeps {
+  readonly index: SessionIndex;
+  readonly subscriptions: SubscribeHandler;
+  readonly changedSubscriptions: ChangedSubscriptions;
+  readonly groups: GroupCoordinator;
+  readonly shares: ShareDispatcher;
+  readonly inboxes: MemberInboxes;
+  readonly retainedReader: PagedRetainedDelivery;
+  readonly orders: SessionOrders;
+  readonly retainedOnSubscribe: RetainedOnSubscribe;
+  readonly pendingRetained: UndeliveredRetainedTracker;
+  readonly replays: ReplaySubscriptions;
+  readonly cursors: CursorCommitter;
+  readonly recordCleanup: StaleRecordCleanup;
+  readonly pendingWrites: PendingWrites;
+  /** Resolves when all current publishes and retained writes have been stored or have failed. */
+  readonly writesSettled: () => Promise<unknown>;
+}
+
+export class SessionRouting {
+  readonly #deps: SessionRoutingDeps;
+
+  constructor(deps: SessionRoutingDeps) {
+    this.#deps = deps;
+  }
+
+  /** Resumes delivery to a session that has free capacity or a connection again. */
+  onCapacity(session: Session): void {
+    const { orders, retainedReader, shares, replays, inboxes } = this.#deps;
+    orders.of(session)?.advance();
+    retainedReader.resume(session);
+    inboxes.onCapacity(session);
+    shares.onCapacity(session);
+    replays.resume(session);
+  }
+
+  /** Called once CONNACK is queued, so that the session may send. */
+  onStarted(session: Session): void {
+    const { index, pendingRetained, retainedOnSubscribe } = this.#deps;
+    assert(session.link !== undefined, 'an online session must have a connection');
+    index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
+    retainedOnSubscribe.onStarted(session, pendingRetained.started(session));
+    this.#deps.groups.connected(session);
+    this.onCapacity(session);
+  }
+
+  /** Called when the client has closed its connection while its packets are still being processed. */
+  onLeaving(session: Session): void {
+    this.#deps.orders.of(session)?.onDisconnected();
+    this.#deps.groups.connected(session);
+    this.#deps.inboxes.onDisconnected(session);
+  }
+
+  /** Called when a worker stops or resumes taking jobs. Those that it has not been sent go back to the queue. */
+  onJobsPaused(session: Session): void {
+    this.#deps.inboxes.onUnsubscribed(session);
+    this.#deps.groups.connected(session);
+    this.onCapacity(session);
+  }
+
+  /** Called when a session outlives its connection. Commits its cursors. */
+  async onDetached(session: Session, link: LinkToClient): Promise<void> {
+    assert(session.link === undefined, 'an offline session must have no connection');
+    const { index, changedSubscriptions, replays, cursors } = this.#deps;
+    index.recordLink(session);
+    this.#recordUnanswered(link);
+    this.onLeaving(session);
+    void changedSubscriptions.onDisconnected(session);
+    if (session.lifetime === 'durable') await replays.commit(session);
+    if (session.durable !== undefined) await cursors.commit(session.durable);
+  }
+
+  #recordUnanswered(link: LinkToClient): void {
+    if (!link.acks.isClear || link.acks.retainingQoS0 > 0)
+      this.#deps.pendingWrites.add(link.session.clientId, this.#deps.writesSettled());
+  }
+
+  /**
+   * Removes an ended session from all indexes and deletes its stored state. Returns undefined if there is nothing to
+   * wait for.
+   */
+  onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
+    assert(session.phase === 'ended', 'only an ended session can be removed');
+    if (link !== undefined) this.#recordUnanswered(link);
+    this.#deps.orders.forget(session);
+    this.#deps.inboxes.onDisconnected(session);
+    if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
+      return this.#remove(session);
+    this.#deps.retainedReader.forget(session);
+    return undefined;
+  }
+
+  async #remove(session: Session): Promise<void> {
+    const { retainedReader, cursors } = this.#deps;
+    await this.#deps.subscriptions.withdrawAll(session);
+    retainedReader.forget(session);
+    try {
+      if (session.hasRecord) await this.#deps.recordCleanup.remove(session.writer);
+    } finally {
+      if (session.durable !== undefined) await cursors.forget(session.durable);
+    }
+  }
+
+  /** Removes a session that a peer owns from all local indexes. Its stored state remains. */
+  onReleased(session: Session, peers: MigrationKnowledge): void {
+    assert(session.phase === 'ended', 'a released session must have ended locally');
+    const { retainedReader, cursors } = this.#deps;
+    session.writer.close();
+    this.#deps.subscriptions.release(session, peers);
+    retainedReader.forget(session);
+    if (session.durable !== undefined) cursors.release(session.durable);
+  }
+}

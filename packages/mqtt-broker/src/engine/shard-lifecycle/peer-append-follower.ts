@@ -1,0 +1,63 @@
+// Dispatches the messages that peers append to the message shards.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { PublishPath } from '../../publishing/publish/publish-path.js';
+import type { DispatchedOffsets } from '../../storage/log/dispatched-offsets.js';
+
+interface PeerAppendFollowerDeps {
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly publishPath: PublishPath;
+  readonly dispatched: DispatchedOffsets;
+}
+
+/**
+ * The delay before a grown shard is checked again, if this broker has appends to it in flight. Waiting is enough,
+ * because the results of those appends reveal any peer messages that precede them.
+ */
+const RECHECK_MS = 5;
+
+export class PeerAppendFollower {
+  readonly #deps: PeerAppendFollowerDeps;
+  readonly #stops: (() => void)[] = [];
+  #isClosed = false;
+
+  constructor(deps: PeerAppendFollowerDeps) {
+    this.#deps = deps;
+  }
+
+  follow(shard: number, id: ShardId): void {
+    const { storage, clock, publishPath, dispatched } = this.#deps;
+    let state: 'quiet' | 'looking' = 'quiet';
+    const look = (lookAgain: () => void) => {
+      state = 'quiet';
+      const grownTo = dispatched.knownEndOf(shard);
+      if (this.#isClosed || grownTo <= dispatched.endOf(shard)) return;
+      if (!publishPath.log.isBusy(shard)) publishPath.onGrown(shard, grownTo);
+      else {
+        state = 'looking';
+        lookAgain();
+      }
+    };
+    const lookLater = (): void => void clock.setTimer(RECHECK_MS, () => look(lookLater));
+    // The end of an own append is reported just before its result, and a timer for each would wake the process.
+    const lookSoon = (): void => clock.setImmediate(() => look(lookLater));
+    this.#stops.push(
+      storage.watch(id, {
+        onEnd: (end) => {
+          dispatched.recordEnd({ shard, offset: end });
+          if (state === 'quiet') look(lookSoon);
+        },
+        onPage: (page) => publishPath.pages.onPage(shard, page),
+        demand: () => publishPath.pages.demandOf(shard),
+        filterId: () => publishPath.pages.filterIdOf(shard),
+      }),
+    );
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const stop of this.#stops) stop();
+  }
+}

@@ -1,0 +1,155 @@
+// Sends the retained messages for a SUBSCRIBE. They follow SUBACK and reflect everything published before the
+// SUBSCRIBE. publishing/retained/session-order.ts orders them among the session's other messages.
+//
+//   - This broker may not have all retained messages yet, because a peer retained them or storage is slow. Within a
+//     second, it sends those that it has. Once it has caught up, it sends the full set.
+//   - For a persistent session, the messages are then marked as pending. The mark survives a disconnect or broker
+//     failure (undelivered-retained-tracker.ts). If the session migrates before the mark is set, the new broker sends
+//     them.
+//   - A message retained just after the SUBSCRIBE may arrive twice, live and as a retained message. Comparing
+//     timestamps cannot prevent this, because a topic's timestamps may run ahead of the clock. Also, a slow client may
+//     have missed the live message.
+
+import type { Logger } from '@robustmq/stdx/logger';
+import type { BarrierOutcome } from '../../cluster/retained-write-barrier.js';
+import type { Position } from '../../publishing/retained/held-messages.js';
+import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { SessionOrders } from '../../publishing/retained/session-orders.js';
+import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
+import { subscriptionInEitherForm } from './exclusive-prefix.js';
+import type { PendingStarts } from './pending-starts.js';
+
+export interface RetainedOnSubscribeDeps {
+  readonly retained: RetainedStore;
+  readonly orders: SessionOrders;
+  readonly pendingStarts: PendingStarts;
+  readonly logger: Logger;
+}
+
+/** What a SUBSCRIBE has begun for its retained messages. */
+export interface Reservation {
+  readonly position?: Position | undefined;
+  readonly catchUp?: Promise<BarrierOutcome> | undefined;
+  readonly logEnds?: Promise<readonly number[]> | undefined;
+}
+
+interface Granting {
+  /** Resolves when the subscriptions have taken effect. */
+  readonly started: Promise<unknown> | undefined;
+  /** Whether messages may be stored for the session's earlier subscriptions. */
+  readonly hasQueue: boolean;
+  /** The subscriptions of the packet that replace no other. */
+  readonly added: readonly ActiveSubscription[];
+}
+
+export class RetainedOnSubscribe {
+  readonly #deps: RetainedOnSubscribeDeps;
+  /** Acknowledged subscriptions whose retained messages are not known yet. */
+  readonly #resolving = new WeakSet<SubscriptionRecord>();
+  /** The latest subscription to each topic filter that is waiting for the retained store to catch up. */
+  readonly #waiting = new WeakMap<Session, Map<string, SubscriptionRecord>>();
+
+  constructor(deps: RetainedOnSubscribeDeps) {
+    this.#deps = deps;
+  }
+
+  /** Must be called when the subscriptions are granted, and be followed by send(). */
+  reserve(
+    session: Session,
+    subscriptions: readonly ActiveSubscription[],
+    { started, hasQueue, added }: Granting,
+  ): Reservation {
+    const { retained, orders, pendingStarts } = this.#deps;
+    if (subscriptions.length === 0) return {};
+    const catchUp = retained.beginCatchUp(started);
+    const filters = subscriptions.map(({ target }) => target.filter);
+    if (catchUp === undefined && !filters.some((filter) => retained.mayMatch(filter))) return {};
+    const logEnds = hasQueue ? pendingStarts.logEnds(filters) : undefined;
+    const position = orders.reserve(session, { subscriptions, added, mayLag: logEnds !== undefined });
+    return { position, catchUp, logEnds };
+  }
+
+  /** Sends a reconnected client its queue, and then the `pending` and the interrupted retained messages. */
+  onStarted(session: Session, pending: readonly ActiveSubscription[]): void {
+    const { orders, pendingStarts } = this.#deps;
+    orders.onReconnected(session);
+    if (pending.length === 0) return;
+    const logEnds = pendingStarts.logEnds(pending.map(({ target }) => target.filter));
+    const position = orders.reserve(session, { subscriptions: pending, mayLag: logEnds !== undefined });
+    void this.send(session, pending, { position, logEnds });
+  }
+
+  /** Sends retained messages after SUBACK. Never rejects. */
+  async send(
+    session: Session,
+    subscriptions: readonly ActiveSubscription[],
+    { position, catchUp, logEnds: asked }: Reservation = {},
+  ): Promise<void> {
+    const { retained, orders, pendingStarts } = this.#deps;
+    if (subscriptions.length === 0) return orders.resolve(session, position, { subscriptions });
+    for (const { record } of subscriptions) this.#resolving.add(record);
+    const known = await retained.settledSoon(catchUp);
+    const followsLog = asked !== undefined && subscriptions.some(({ target }) => retained.mayMatch(target.filter));
+    const logEnds = followsLog ? await pendingStarts.dispatchedSoon(asked) : undefined;
+    const due = subscriptions.flatMap((subscription) => this.#dueOf(session, subscription) ?? []);
+    orders.resolve(session, position, { subscriptions: due, isSettled: known === 'all', logEnds });
+    if (known === 'all' && followsLog === (logEnds !== undefined)) return;
+    for (const { record } of subscriptions) void this.#sendLater(session, record);
+  }
+
+  /** Returns a subscription's record for a handover, marked if retained messages are pending. */
+  recordForHandover(record: SubscriptionRecord): SubscriptionRecord {
+    return this.#resolving.has(record) ? { ...record, retained: 'owed' } : record;
+  }
+
+  /** Returns the subscription for which retained messages must be read, if any. */
+  #dueOf(session: Session, { record, target }: ActiveSubscription): ActiveSubscription | undefined {
+    const { retained } = this.#deps;
+    this.#resolving.delete(record);
+    const held = subscriptionInEitherForm(session, record.topicFilter, target);
+    if (held?.record.number !== record.number) return undefined; // unsubscribed meanwhile
+    const isPending = held.record.retained === 'owed';
+    // Most subscriptions match no retained message, and a read costs an event-loop iteration.
+    if (!isPending && !retained.mayMatch(target.filter)) return undefined;
+    // If a newer subscription to this filter requested the retained messages, they are sent for that subscription
+    // instead. Otherwise they are still sent for the older subscription.
+    const isReplaced = held.record !== record;
+    if (isReplaced && held.record.retainHandling === 0) return undefined;
+    return isPending ? held : this.#markPending(session, held);
+  }
+
+  /** Sends all retained messages once the retained store has caught up. The client may receive some twice. */
+  async #sendLater(session: Session, subscription: SubscriptionRecord): Promise<void> {
+    const { topicFilter } = subscription;
+    const before = session.subscriptions.get(topicFilter);
+    // Use a new record, so that finishing the current send does not clear the pending mark.
+    if (before?.record.number === subscription.number) this.#markPending(session, before);
+    const waiting = this.#waiting.get(session) ?? new Map<string, SubscriptionRecord>();
+    this.#waiting.set(session, waiting);
+    const isAsked = waiting.has(topicFilter);
+    waiting.set(topicFilter, subscription);
+    if (isAsked) return;
+    let asked: SubscriptionRecord | undefined;
+    while (asked !== waiting.get(topicFilter)) {
+      asked = waiting.get(topicFilter); // a newer subscription needs another wait
+      if ((await this.#deps.retained.allKnown()) === 'closed') return;
+    }
+    waiting.delete(topicFilter);
+    const held = session.subscriptions.get(topicFilter);
+    if (held !== undefined && held.record.number === asked?.number)
+      this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
+  }
+
+  /**
+   * Marks the subscription's retained messages as pending, so that they are sent after a restart or adoption. Applies
+   * only to persistent sessions at QoS 1 or 2.
+   */
+  #markPending(session: Session, held: ActiveSubscription): ActiveSubscription {
+    if (session.lifetime !== 'durable' || held.record.qos === 0) return held;
+    const pending = { record: { ...held.record, retained: 'owed' }, target: held.target } as const;
+    session.hold(pending);
+    void session.writeChanges(this.#deps.logger, 'subscriptions');
+    return pending;
+  }
+}

@@ -1,0 +1,40 @@
+// Adapts a stream from the embedding application, such as an accepted socket, a WebSocket or an in-memory pair, to a
+// client transport.
+
+import { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
+import { MqttError } from '../../protocol/errors.js';
+import { peerOfSocket } from './socket-acceptor.js';
+import { StreamTransport } from './stream-transport.js';
+import type { ClientTransport, PeerAddress } from './transport.js';
+
+/**
+ * Creates the transport for an application's stream. A stream that is not a socket is treated as remote, so its client
+ * must authenticate, unless `peer` has `scope: 'loopback'`. Errors: INVALID_OPTION.
+ */
+export function transportOf(stream: Duplex, peer: Partial<PeerAddress> | undefined): ClientTransport {
+  if (!(stream instanceof Duplex))
+    throw new MqttError('INVALID_OPTION', 'acceptStream() takes a Duplex of node:stream, such as a socket');
+  if (!(stream instanceof Socket)) return new StreamTransport(stream, 'memory', { ...ELSEWHERE, ...known(peer) });
+  stream.setNoDelay(true).setKeepAlive(false); // TCP keepalive could fire before the MQTT keep alive
+  const kind = stream instanceof TLSSocket ? 'tls' : 'tcp';
+  return new StreamTransport(stream, kind, { ...peerOfSocket(stream), ...known(peer) });
+}
+
+const ELSEWHERE: PeerAddress = { address: 'stream', port: 0, scope: 'remote' };
+
+/**
+ * Picks the valid peer fields. If acceptStream() is used as an event listener, `peer` may be an unrelated object such
+ * as a request.
+ */
+function known(peer: Partial<PeerAddress> | undefined): Partial<PeerAddress> {
+  if (typeof peer !== 'object' || peer === null) return {};
+  const { address, port, scope, certificate } = peer;
+  return {
+    ...(typeof address === 'string' ? { address } : {}),
+    ...(typeof port === 'number' ? { port } : {}),
+    ...(scope === 'loopback' || scope === 'remote' ? { scope } : {}),
+    ...(certificate === undefined ? {} : { certificate }),
+  };
+}

@@ -1,0 +1,130 @@
+// Gives this broker's bridges the session state that an MQTT client cannot query.
+
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { StorageError } from '@robustmq/storage-adapter';
+import type { BridgeSessions, BridgeSubscription, RetainedState } from '../../protocol/bridge-session-interface.js';
+import { expiryNow } from '../../protocol/outgoing-message.js';
+import { topicMatches } from '../../protocol/topic-filter.js';
+import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
+import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
+import { earliest } from '../../sessions/delivery/oldest-queued-message.js';
+import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+import type { RecordCounter } from '../../storage/log/record-counter.js';
+import { StoredMessage } from '../../storage/log/stored-message.js';
+import type { StreamShards } from '../../storage/log/stream-shards.js';
+import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
+
+export interface BridgeSessionQueriesDeps {
+  readonly sessions: { get(clientId: string): Session | undefined; bridgeIds(): string[] };
+  readonly replays: ReplaySubscriptions;
+  readonly clock: Clock;
+  readonly retained: RetainedStore;
+  readonly streams: StreamShards;
+  readonly knownEndOf: (shard: number) => number;
+  readonly counter: RecordCounter;
+  readonly discards: DiscardRecorder;
+  readonly stats: DeliveryStats;
+}
+
+const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
+const DISCARDS = {
+  tooOld: { cause: 'expired', details: "the bridge's max_age passed" },
+  excluded: { cause: 'operator', details: "a change of the bridge's routes excluded their topics" },
+  noDeadLetter: { cause: 'rejected', details: 'the delivery was rejected, and no dead letter could be stored' },
+} as const;
+const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: '' } as const;
+
+export class BridgeSessionQueries implements BridgeSessions {
+  readonly #deps: BridgeSessionQueriesDeps;
+
+  constructor(deps: BridgeSessionQueriesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the client ids of all bridge sessions on this broker, including bridges that are no longer configured. */
+  async clientIds(): Promise<string[]> {
+    return this.#deps.sessions.bridgeIds();
+  }
+
+  shardOf(filter: string): number | undefined {
+    return this.#deps.streams.coveringThroughout(filter)?.shard;
+  }
+
+  droppedFor(clientId: string): { readonly messages: number; readonly retained: number } | undefined {
+    return this.#deps.stats.droppedForBridges.get(clientId);
+  }
+
+  onDiscarded(queue: string, why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number): void {
+    this.#deps.discards.record({ queue, messages, ...DISCARDS[why] });
+  }
+
+  async subscriptionsOf(clientId: string): Promise<BridgeSubscription[] | undefined> {
+    const session = this.#deps.sessions.get(clientId);
+    return session && (await Promise.all(Array.from(session.subscriptions.values(), (one) => this.#of(session, one))));
+  }
+
+  async oldestQueuedMs(clientId: string): Promise<number | undefined> {
+    const { sessions, replays } = this.#deps;
+    const session = sessions.get(clientId);
+    return session && earliest(await Promise.all([session.delivery.oldestWaiting(), replays.oldestWaiting(session)]));
+  }
+
+  *retainedSince(filter: string, sinceMs: number): Generator<RetainedState | undefined> {
+    const { clock, retained } = this.#deps;
+    for (const topicName of retained.removedTopics()) {
+      const publishedAtMs = retained.get(topicName) === undefined ? retained.changedAtMs(topicName) : undefined;
+      if (publishedAtMs !== undefined && publishedAtMs > sinceMs && topicMatches(filter, topicName))
+        yield { ...REMOVED, topicName, publishedAtMs };
+    }
+    const match = retained.match(filter);
+    for (let state = 'more'; state === 'more'; yield undefined) {
+      const page = match.next(PAGE);
+      state = page.state;
+      for (const bytes of page.values) {
+        const message = retained.get(new StoredMessage(bytes).topicName); // it may have changed since the last yield
+        if (message === undefined || message.publishedAtMs <= sinceMs) continue;
+        const { topicName, payload, properties, publisherId, publishedAtMs, expiresAtMs } = message;
+        const secondsLeft = expiresAtMs && Math.ceil((expiresAtMs - expiryNow(clock, message)) / 1000);
+        if (secondsLeft !== undefined && secondsLeft <= 0) continue;
+        const aged = secondsLeft === undefined ? properties : { ...properties, messageExpiryInterval: secondsLeft };
+        yield { topicName, payload, properties: aged, publisherId, publishedAtMs };
+      }
+    }
+  }
+
+  /** Returns an upper bound on the session's queued and in-flight messages. Errors: StorageError. */
+  async queuedFor(clientId: string): Promise<number> {
+    const all = (await this.subscriptionsOf(clientId)) ?? [];
+    this.#countQueued(clientId, all); // starts the search for offset gaps
+    await this.#deps.counter.settled();
+    return this.#countQueued(clientId, all);
+  }
+
+  #countQueued(clientId: string, all: readonly BridgeSubscription[]): number {
+    const { sessions, counter } = this.#deps;
+    const { waiting, inflight = 0 } = sessions.get(clientId)?.delivery ?? {};
+    let replayed = 0;
+    for (const { replay } of all) if (replay) replayed += counter.count(replay.shard, replay.cursor, replay.end);
+    const hasPlain = all.some(({ replay, state }) => replay === undefined && state !== 'drained');
+    return replayed + (hasPlain ? (waiting?.messages ?? 0) + inflight : 0);
+  }
+
+  async #of(session: Session, { record, target: { filter } }: ActiveSubscription): Promise<BridgeSubscription> {
+    const { topicFilter, qos } = record;
+    const replay = this.#deps.replays.of(session, topicFilter);
+    if (replay === undefined) {
+      const retired = session.isEarlierQueued(record) ? 'draining' : 'drained';
+      return { topicFilter, filter, state: qos > 0 ? 'active' : retired, replay: undefined, since: record.since };
+    }
+    await replay.positioned?.catch(() => replay.findPosition?.());
+    if (replay.position === undefined) throw new StorageError('UNAVAILABLE', 'the replay cursor is unknown');
+    const { shard, until } = replay;
+    const cursor = at(replay.cursors(), shard);
+    const end = until ?? this.#deps.knownEndOf(shard);
+    const retired = cursor < end ? 'draining' : 'drained';
+    const state = until === undefined ? 'active' : retired;
+    return { topicFilter, filter, state, replay: { shard, cursor, end, isPinned: record.shard !== undefined } };
+  }
+}

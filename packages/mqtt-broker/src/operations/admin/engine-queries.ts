@@ -1,0 +1,532 @@
+// Admin queries on the engine: which topics are published, and which clients receive them. Has no overhead while there
+// are no queries.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
+import type { ClientIdentity } from '../../access/authorizer.js';
+import { identityOf } from '../../access/policy-permissions.js';
+import { DistinctTopicSketch } from '../../diagnostics/distinct-topic-sketch.js';
+import type { BrokerEvent, EventLog, EventQuery } from '../../diagnostics/event-log.js';
+import type { Counting, LiveTopicCounters } from '../../diagnostics/live-topic-counters.js';
+import type { PacketTraces } from '../../diagnostics/packet-traces.js';
+import type { NewMessages } from '../../diagnostics/recent-messages.js';
+import type { LastMessage, TopicTreeNode } from '../../diagnostics/topic-tree-node.js';
+import {
+  FirstRows,
+  type FlowQuery,
+  nodeAt,
+  Publishers,
+  type PublishersReport,
+  type RowsQuery,
+  topicsBelow,
+} from '../../diagnostics/topic-tree-queries.js';
+import type { OrphanSessionAdoption } from '../../engine/session-lifecycle/migration/orphan-session-adoption.js';
+import { check } from '../../protocol/errors.js';
+import type { Message } from '../../protocol/message.js';
+import type { QoS } from '../../protocol/packets.js';
+import {
+  type MessageQuery,
+  type ReceiverOutcome,
+  type ReceiversReport,
+  reportReceivers,
+} from '../../publishing/publish/dispatch-dry-run.js';
+import type { Dispatcher } from '../../publishing/publish/dispatcher.js';
+import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { SilenceWatch } from '../../publishing/silence/silence-watch.js';
+import { StreamQueries, type StreamQueriesDeps } from '../../publishing/streams/stream-queries.js';
+import { shareName } from '../../sessions/delivery/subscriber-queue.js';
+import type { Session } from '../../sessions/state/session.js';
+import type { WorkerRegistry } from '../../share-groups/coordinator/worker-registry.js';
+import { StoredMessage } from '../../storage/log/stored-message.js';
+import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
+import type { Backlog } from '../backlog/backlog.js';
+import type { BacklogRanking } from '../backlog/backlog-ranking.js';
+import { allBacklogs, type BacklogDeps } from '../backlog/backlogs.js';
+import type { DeletionPreview } from '../backlog/deletion-preview.js';
+import type { DeletionRecorder } from '../backlog/deletion-recorder.js';
+import type { SizeLimitDetector } from '../backlog/size-limit-detector.js';
+import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
+import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
+import type { ClientReport } from './client-status-queries.js';
+import {
+  type ClientDetails,
+  ClientStatusQueries,
+  type ClientsQuery,
+  type QueueLength,
+  type SubscriptionsQuery,
+  workerDetails,
+} from './client-status-queries.js';
+import type { OfflineSessions } from './offline-sessions.js';
+import type { QueueAdmin } from './queue-admin.js';
+import type { QueueQueriesDeps } from './queue-queries.js';
+import { peekQueue, type QueuePage, type QueueQuery } from './queue-queries.js';
+import { RetainedQueries } from './retained-queries.js';
+import type { RewindOptions, RewindResult } from './rewind-client.js';
+import type { ShareGroupAdmin } from './share-group-admin.js';
+
+export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
+  readonly sessions: BridgeSessionQueriesDeps['sessions'] & { values(): Iterable<Session> };
+  readonly workers: WorkerRegistry;
+  readonly clock: Clock;
+  readonly liveTopics: LiveTopicCounters;
+  readonly silence: SilenceWatch;
+  readonly retained: RetainedStore;
+  readonly dispatcher: Dispatcher;
+  readonly log: BacklogDeps & QueueQueriesDeps & StreamQueriesDeps;
+  readonly events: EventLog;
+  readonly deletionPreview: DeletionPreview;
+  readonly offlineSessions: OfflineSessions;
+  readonly backlogRanking: BacklogRanking;
+  readonly sizeLimit: SizeLimitDetector;
+  readonly shareGroups: ShareGroupAdmin;
+  readonly queues: QueueAdmin;
+  readonly discards: DiscardRecorder;
+  readonly deletions: DeletionRecorder;
+  readonly adoption: Pick<OrphanSessionAdoption, 'adoptNow'>;
+  readonly traces: PacketTraces;
+  readonly disconnectClient: (
+    clientId: string,
+    what: 'connection' | 'session',
+  ) => Promise<'connected' | 'away' | 'unknown'>;
+  readonly rewindClient: (clientId: string, options: RewindOptions) => Promise<RewindResult>;
+}
+
+export interface TopicReportRow {
+  readonly path: string;
+  /** Messages per second in this subtree. */
+  readonly rate: number;
+  /** The number of topics in this subtree. */
+  readonly topics: number;
+  /** How many of these topics had a retained message before counting started. */
+  readonly retained: number;
+  readonly sample: readonly number[] | undefined;
+  readonly isBranch: boolean;
+  /** The last message published to exactly this topic. */
+  readonly last: LastMessage | undefined;
+  readonly isRetained: boolean;
+}
+
+export interface TopicsReport {
+  readonly rows: readonly TopicReportRow[];
+  /**
+   * The number of rows omitted because of the limit, by branch. The key is undefined for the top level and for search
+   * results.
+   */
+  readonly more: ReadonlyMap<string | undefined, number>;
+  /** The value to pass as `since` in the next query. */
+  readonly round: number;
+  /** Messages per second that clients publish to this broker. */
+  readonly rate: number;
+  /** The sampling ratio: one in this many messages is inspected. */
+  readonly oneOf: number;
+  /** The number of topics that are not in the tree. Their messages are counted in their branch. */
+  readonly uncounted: number;
+  readonly uncountedSample: readonly number[];
+}
+
+export interface TopicReport {
+  readonly rate: number;
+  /** For how long messages have been counted. */
+  readonly countedMs: number;
+  readonly last: LastMessage | undefined;
+  readonly retained: Message | undefined;
+}
+
+/** A topic whose receivers are queried, with its group in the flow diagram. */
+export interface FlowTopic {
+  readonly path: string;
+  readonly group: string;
+  readonly rate: number;
+  readonly qos: QoS;
+  readonly payloadBytes: number;
+}
+
+export interface FlowReceiver {
+  readonly group: string;
+  /** With `shareGroup`, its subscription. */
+  readonly clientId: string;
+  readonly shareGroup?: { readonly queue: string | undefined; readonly memberCount: number } | undefined;
+  readonly rate: number;
+  readonly fate: ReceiverOutcome;
+  readonly waiting: number;
+}
+
+export interface FlowReport {
+  readonly receivers: readonly FlowReceiver[];
+  /** The highest number of receivers omitted for any one topic. */
+  readonly more: number;
+}
+
+/** The maximum number of receivers per topic in the flow diagram. */
+const FLOW_RECEIVERS_MAX = 100;
+/** The maximum number of retained messages loaded into the live topic tree. */
+const RETAINED_MAX = 20_000;
+const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
+
+/** Serves admin queries about one broker. */
+export class EngineQueries {
+  readonly #deps: EngineQueriesDeps;
+  readonly #clients: ClientStatusQueries;
+  /** @internal The time budget that queries share, so that they do not delay clients. */
+  readonly portions: SharedTimeSlice;
+  /** @internal */
+  readonly retained: RetainedQueries;
+  /** @internal */
+  readonly bridges: BridgeSessionQueries;
+  /** @internal */
+  readonly streams: StreamQueries;
+
+  /** @internal */
+  constructor(deps: EngineQueriesDeps) {
+    const { clock, events, replays, retained, sessions, streams, knownEndOf, counter } = deps;
+    this.#deps = deps;
+    this.portions = new SharedTimeSlice(clock);
+    this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
+    this.bridges = new BridgeSessionQueries({
+      sessions,
+      replays,
+      clock,
+      retained,
+      streams,
+      knownEndOf,
+      counter,
+      discards: deps.discards,
+      stats: deps.stats,
+    });
+    this.streams = new StreamQueries(deps.log);
+    this.#clients = new ClientStatusQueries({
+      clock,
+      events,
+      replays,
+      log: deps.log,
+      workers: deps.workers.all,
+      sessions: () => sessions.values(),
+    });
+  }
+
+  /** The shared subscriptions, with their members, backlog and dead letters. */
+  get shareGroups(): ShareGroupAdmin {
+    return this.#deps.shareGroups;
+  }
+
+  /** @internal */
+  get queues(): QueueAdmin {
+    return this.#deps.queues;
+  }
+
+  /** @internal */
+  get backlogRanking(): BacklogRanking {
+    return this.#deps.backlogRanking;
+  }
+
+  /** @internal */
+  get sizeLimit(): SizeLimitDetector {
+    return this.#deps.sizeLimit;
+  }
+
+  /** @internal */
+  get offlineSessions(): OfflineSessions {
+    return this.#deps.offlineSessions;
+  }
+
+  /** @internal */
+  get deletionPreview(): DeletionPreview {
+    return this.#deps.deletionPreview;
+  }
+
+  /** @internal */
+  get deletions(): DeletionRecorder {
+    return this.#deps.deletions;
+  }
+
+  /** @internal `shardIds` are indexed by the shard numbers of the claims. */
+  backlogs(): { readonly shardIds: readonly string[]; readonly backlogs: readonly Backlog[] } {
+    return { shardIds: this.#deps.log.ids, backlogs: [...allBacklogs(this.#deps.log)] };
+  }
+
+  /** @internal Returns the client of a session on this broker. */
+  identityOf(clientId: string): ClientIdentity | undefined {
+    const session = this.#deps.sessions.get(clientId);
+    return session && identityOf(session);
+  }
+
+  /** Lists the connected clients and offline sessions of this broker. Default: the first 100 by client id. */
+  clients(
+    query: Partial<ClientsQuery> = {},
+  ): Promise<{ readonly total: number; readonly clients: readonly ClientReport[] }> {
+    return this.#clients.list({ matching: '', limit: 100, ...query });
+  }
+
+  /** @internal */
+  subscriptions(query: SubscriptionsQuery): ReturnType<ClientStatusQueries['subscriptions']> {
+    return this.#clients.subscriptions(query);
+  }
+
+  /** @internal Counts the subscriptions per filter, for at most 2,000 filters. */
+  filters(): Promise<ReadonlyMap<string, number>> {
+    return this.#clients.filters();
+  }
+
+  /** @internal Returns undefined if the client has neither a connection nor a session on this broker or a stopped one. */
+  async client(clientId: string, countMs?: number): Promise<ClientDetails | undefined> {
+    const worker = this.#deps.workers.all.get(clientId);
+    if (worker !== undefined) return workerDetails(worker);
+    const session = this.#deps.sessions.get(clientId) ?? (await this.#deps.adoption.adoptNow(clientId));
+    return session && this.#clients.of(session, countMs);
+  }
+
+  /**
+   * @internal Reads a session's queue without consuming it. Returns undefined for an unknown session. Errors:
+   * StorageError.
+   */
+  async queue(clientId: string, query: QueueQuery): Promise<QueuePage | undefined> {
+    const session = this.#deps.sessions.get(clientId);
+    return session && (await peekQueue(session, query, this.#deps.log));
+  }
+
+  /**
+   * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
+   * to the client's previous state when done. Errors: INVALID_ARGUMENT, ENGINE_CLOSED, MetaError.
+   */
+  async disconnectClient(
+    clientId: string,
+    what: 'connection' | 'session' = 'connection',
+  ): Promise<'connected' | 'away' | 'unknown'> {
+    check.string('clientId', clientId);
+    check.oneOf('what', what, ['connection', 'session']);
+    const worker = this.#deps.workers.get(clientId);
+    if (worker === undefined) return await this.#deps.disconnectClient(clientId, what);
+    worker.evict('operator', 'an operator has disconnected it');
+    return 'connected';
+  }
+
+  /** @deprecated Use `disconnectClient()`. */
+  endClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
+    return this.disconnectClient(clientId, what);
+  }
+
+  /**
+   * Delivers the messages of streams to a persistent session again, as if its client had been offline since `from`. A
+   * connected client is disconnected, without its will, and receives the messages when it reconnects. Resolves when the
+   * rewind is durable. Only the broker that owns the session can rewind it. Errors: INVALID_ARGUMENT, StorageError,
+   * MetaError. After an error the session is not rewound, unless the broker fails before it can undo a metadata write.
+   */
+  async rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
+    check.string('clientId', clientId);
+    const { stream, dryRun } = check.object('options', options);
+    check.string('stream', stream ?? '');
+    check.boolean('dryRun', dryRun ?? false);
+    return await this.#deps.rewindClient(clientId, options);
+  }
+
+  /** @internal Reports which clients of this broker would gain or lose a permission. */
+  comparePermissions(compared: PermissionComparison): Promise<PermissionChanges> {
+    const { clock, events, sessions } = this.#deps;
+    return comparePermissions({ clock, events, sessions: () => sessions.values() }, compared);
+  }
+
+  /** @deprecated Use `comparePermissions()`. */
+  compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
+    return this.comparePermissions(compared);
+  }
+
+  /** @internal Returns client and message events, newest first. */
+  events(query: EventQuery): readonly BrokerEvent[] {
+    return this.#deps.events.find(query);
+  }
+
+  /** @internal Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
+  eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
+    return this.#deps.events.completeSinceMs(kind);
+  }
+
+  /** @internal Stops the live view and all traces early. A broker that closes stops them itself. */
+  close(): void {
+    this.#deps.liveTopics.close();
+    this.traces.close();
+  }
+
+  /** @internal Topics that have stopped. */
+  get silence(): Pick<SilenceWatch, 'report' | 'watched' | 'forget' | 'resume' | 'configure'> {
+    return this.#deps.silence;
+  }
+
+  /** @internal Packet traces of this broker's clients. */
+  get traces(): PacketTraces {
+    return this.#deps.traces;
+  }
+
+  /** @internal Scans the topics in batches, so that the event loop is not blocked. */
+  async topics(query: RowsQuery): Promise<TopicsReport> {
+    const counting = this.#viewTopics();
+    const { clock, retained } = this.#deps;
+    const { root, round, sinceMs } = counting; // changes during the scan belong to a later round
+    const rows: TopicReportRow[] = [];
+    let shown = 0;
+    const more = new Map<string | undefined, number>();
+    for (const branch of query.matching === undefined ? query.open : [undefined]) {
+      const node = branch === undefined ? root : nodeAt(root, branch);
+      if (node === undefined) continue;
+      const limit = Math.min(query.limit, (query.limitAll ?? Number.POSITIVE_INFINITY) - shown);
+      const first = new FirstRows(counting, { ...query, limit }, clock.now());
+      const nodes = query.matching === undefined ? node.children.values() : topicsBelow(root);
+      await this.portions.visit(nodes, (one) => first.offer(one));
+      shown += Math.min(first.total, limit);
+      const changed = first.changed();
+      if (query.isSampled) for (const one of changed) await this.#sample(one);
+      await this.portions.visit(changed, ({ path, rate, topics, retained: known, children, own, sample }) =>
+        rows.push({
+          path,
+          topics,
+          retained: known,
+          rate: rate.perSecond(clock.now(), sinceMs),
+          sample: sample?.hashes,
+          isBranch: children.size > 0,
+          last: own?.last,
+          isRetained: retained.bytesOf(path) !== undefined,
+        }),
+      );
+      if (first.total > limit) more.set(branch, first.total - limit);
+    }
+    return {
+      round,
+      more,
+      oneOf: counting.sampleRatio,
+      // Only the first RETAINED_MAX retained messages are in the tree.
+      uncounted: Math.max(counting.uncounted.value, retained.size - RETAINED_MAX),
+      uncountedSample: counting.uncounted.sample.hashes,
+      rows,
+      rate: root.rate.perSecond(clock.now(), sinceMs),
+    };
+  }
+
+  /** Samples the topics in a subtree, unless its sample is up to date. */
+  async #sample(node: TopicTreeNode): Promise<void> {
+    const { topics } = node;
+    if (node.sample?.of === topics) return;
+    const sample = new DistinctTopicSketch();
+    await this.portions.visit(topicsBelow(node), ({ path, own }) => {
+      if (own !== undefined) sample.add(path);
+    });
+    node.sample = { of: topics, hashes: sample.hashes };
+  }
+
+  /** @internal */
+  topic(topicName: string): TopicReport {
+    const { root, sinceMs } = this.#viewTopics();
+    const { clock, liveTopics, retained } = this.#deps;
+    liveTopics.open(topicName);
+    const own = nodeAt(root, topicName)?.own;
+    return {
+      rate: own?.perSecond(clock.now(), sinceMs) ?? 0,
+      countedMs: clock.now() - sinceMs,
+      last: own?.last,
+      retained: retained.get(topicName),
+    };
+  }
+
+  /** @internal Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
+  messages(topicName: string, number: number | undefined): NewMessages {
+    this.#viewTopics();
+    return this.#deps.liveTopics.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
+  }
+
+  /**
+   * @internal Calls `onMessage` for each message published to these topics on this broker, even while the live view is
+   * off. Replaces the previous registration.
+   */
+  follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
+    this.#deps.liveTopics.follow(topicNames, onMessage);
+  }
+
+  /** @internal Scans the topics in batches, so that the event loop is not blocked. */
+  async publishers(query: FlowQuery): Promise<PublishersReport> {
+    const counting = this.#viewTopics();
+    const { clock } = this.#deps;
+    const publishers = new Publishers(counting, query);
+    await this.portions.visit(topicsBelow(counting.root), (topic) => publishers.offer(topic, clock.now()));
+    return publishers.report();
+  }
+
+  /**
+   * @internal Reports which clients would receive the message. Also starts the live topic tree, because the user
+   * typically publishes next and expects to see the message there.
+   */
+  receivers(message: MessageQuery): ReceiversReport {
+    this.#viewTopics();
+    const { dispatcher } = this.#deps;
+    const match = dispatcher.match(message.topicName);
+    return reportReceivers(message, match, dispatcher.groupsOf(match));
+  }
+
+  /**
+   * @internal Returns this broker's clients that receive these topics, by group. For each topic, the earliest
+   * subscribers are listed.
+   */
+  async flowTo(topics: readonly FlowTopic[], { groupSubscribers = false } = {}): Promise<FlowReport> {
+    this.#viewTopics();
+    const { dispatcher } = this.#deps;
+    const found = new Map<string, { -readonly [Field in keyof FlowReceiver]: FlowReceiver[Field] }>();
+    let most = 0;
+    await this.portions.visit(topics, ({ path, group, rate, qos, payloadBytes }) => {
+      const match = dispatcher.match(path);
+      const message = { topicName: path, qos, payloadBytes, publisherId: '' };
+      const { receivers, more } = reportReceivers(message, match, dispatcher.groupsOf(match), FLOW_RECEIVERS_MAX);
+      most = Math.max(most, more);
+      for (const { clientId: member, fate, waiting, group: shared } of receivers) {
+        if (fate === 'no local' || fate === 'nobody') continue;
+        const whole = groupSubscribers ? shared : undefined;
+        const members = whole ? 1 : (shared?.members ?? 1);
+        if (members === 0) continue;
+        const clientId = whole?.name ?? member;
+        const shareGroup = whole && { queue: this.#queueOf(whole.name), memberCount: whole.members };
+        const key = JSON.stringify([group, clientId]);
+        const known = found.get(key);
+        if (known === undefined) found.set(key, { group, clientId, shareGroup, rate: rate / members, fate, waiting });
+        else {
+          known.rate += rate / members;
+          if (known.fate === 'got') known.fate = fate;
+        }
+      }
+    });
+    return { receivers: [...found.values()], more: most };
+  }
+
+  /** @internal Counts the queues of these clients, reading the log for at most `countMs`. Omits unknown clients. */
+  async queueLengths(clientIds: Iterable<string>, countMs: number): Promise<Map<string, QueueLength>> {
+    const sessions = [...clientIds].flatMap((clientId) => this.#deps.sessions.get(clientId) ?? []);
+    const lengths = await this.#clients.countQueues(sessions, countMs);
+    return new Map(Array.from(lengths, ([{ clientId }, length]) => [clientId, length]));
+  }
+
+  #queueOf(subscription: string): string | undefined {
+    const queue = this.shareGroups.declaration(subscription.split('/', 2)[1] ?? '');
+    return queue && shareName(queue) === subscription ? queue.group : undefined;
+  }
+
+  #viewTopics(): Counting {
+    const { counting, state } = this.#deps.liveTopics.view();
+    if (state === 'started') void this.#addRetained();
+    return counting;
+  }
+
+  /** Adds the retained messages to the live topic tree: the first batch immediately, the rest asynchronously. */
+  async #addRetained(): Promise<void> {
+    const { liveTopics, retained } = this.#deps;
+    const match = retained.match('#');
+    let left = RETAINED_MAX;
+    const pages = function* () {
+      for (;;) {
+        const { values, state } = match.next(PAGE);
+        yield values;
+        left -= values.length;
+        if (state === 'done' || left <= 0 || !liveTopics.isOn) return;
+      }
+    };
+    await this.portions.visit(pages(), (values) => {
+      for (const bytes of values) liveTopics.addRetained(new StoredMessage(bytes));
+    });
+    assert(left <= RETAINED_MAX, 'each page must make progress');
+  }
+}

@@ -1,0 +1,70 @@
+// Lists and bulk-deletes retained messages for operators.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { nextTurn } from '@robustmq/stdx/pause';
+import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
+import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import { StoredMessage } from '../../storage/log/stored-message.js';
+
+export interface RetainedQuery {
+  readonly filter: string;
+  /** Pagination cursor: the list is sorted by topic and starts after this one. */
+  readonly after?: string | undefined;
+  readonly limit: number;
+}
+
+export interface RetainedReport {
+  /** The number of matching messages. */
+  readonly total: number;
+  readonly messages: readonly StoredMessage[];
+}
+
+/** Batch sizes: messages deleted, and nodes visited, per event-loop iteration. */
+const REMOVE_BATCH_SIZE = 1_000;
+const VISIT_BATCH_SIZE = 2_048;
+
+export interface RetainedQueriesDeps {
+  readonly clock: Clock;
+  readonly retained: RetainedStore;
+  readonly portions: SharedTimeSlice;
+}
+
+export class RetainedQueries {
+  readonly #deps: RetainedQueriesDeps;
+
+  constructor(deps: RetainedQueriesDeps) {
+    this.#deps = deps;
+  }
+
+  async list({ filter, after, limit }: RetainedQuery): Promise<RetainedReport> {
+    const { clock, retained, portions: timeSlices } = this.#deps;
+    const nowMs = clock.wallTime();
+    const isWanted = (bytes: Buffer) => retained.expiryOf(new StoredMessage(bytes)) > nowMs;
+    const messages = await retained.first({ filter, after, limit, isWanted }, timeSlices);
+    return { total: await retained.count(filter), messages: messages.map((bytes) => new StoredMessage(bytes)) };
+  }
+
+  /**
+   * Deletes the matching messages, but at most `max`, because new ones may arrive concurrently. Subscribers are not
+   * notified. Errors: StorageError.
+   */
+  async remove(filter: string, max: number): Promise<number> {
+    const { clock, retained } = this.#deps;
+    const match = retained.match(filter);
+    for (let removed = 0; ; ) {
+      const { values, state } = match.next({ valuesMax: REMOVE_BATCH_SIZE, visitsMax: VISIT_BATCH_SIZE });
+      const topics = values.slice(0, max - removed).map((bytes) => new StoredMessage(bytes).topicName);
+      await Promise.all(
+        topics.map((topicName) => {
+          const message = { topicName, qos: 1 } as const;
+          return retained.removeOlder({ ...message, publishedAtMs: retained.timeOfNext(message) });
+        }),
+      );
+      removed += topics.length;
+      assert(removed <= max, 'removals must not exceed the requested maximum');
+      if (state === 'done' || removed === max) return removed;
+      await nextTurn(clock);
+    }
+  }
+}

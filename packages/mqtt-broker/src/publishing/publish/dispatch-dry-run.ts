@@ -1,0 +1,147 @@
+// Performs a dry run of the dispatcher: reports which sessions would receive a message, and why the others would not.
+
+import type { QoS } from '../../protocol/packets.js';
+import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
+import { identifiersFor } from '../../sessions/delivery/send-publish.js';
+import { type GroupMember, QUEUE_MEMBER } from '../../sessions/delivery/share-group-member.js';
+import { mergeReceivers, type Receiver, receiverOf } from '../../sessions/routing/matched-subscriber.js';
+import type { SharedGroup } from '../../sessions/routing/shared-group.js';
+import type { Session } from '../../sessions/state/session.js';
+import type { SessionMatch } from '../../sessions/state/subscription-index-types.js';
+
+/** The message fields that determine its receivers. */
+export interface MessageQuery {
+  readonly topicName: string;
+  readonly qos: QoS;
+  readonly payloadBytes: number;
+  /** Empty if the message is not from a client. */
+  readonly publisherId: string;
+}
+
+/**
+ * The outcome for one receiver. `got`: sent immediately. `behind` and `away`: queued. All other values: not delivered.
+ *
+ *   behind      the client has not acknowledged earlier messages
+ *   away        the client is offline and has a persistent session
+ *   not kept    the client is offline, and QoS 0 messages are not queued
+ *   slow        the client is not reading from its socket, and its QoS 0 queue is full
+ *   queue full  the client's queue has reached its limit
+ *   too large   the packet exceeds the client's Maximum Packet Size
+ *   no local    the client published the message and subscribed with No Local
+ *   revoked     the client is no longer authorized to read the topic
+ *   nobody      no member of the shared subscription is connected
+ */
+export type ReceiverOutcome =
+  | 'got'
+  | 'behind'
+  | 'away'
+  | 'not kept'
+  | 'slow'
+  | 'queue full'
+  | 'too large'
+  | 'no local'
+  | 'revoked'
+  | 'nobody';
+
+export interface ReceiverReport {
+  /** The client id. For a shared subscription, the id of one member, if there is any. */
+  readonly clientId: string;
+  readonly fate: ReceiverOutcome;
+  /** Number of messages already queued for the receiver. */
+  readonly waiting: number;
+  /** The receiver's share group. One of its members receives the message. */
+  readonly group: { readonly name: string; readonly members: number } | undefined;
+  /** Set if the message would carry several Subscription Identifiers. */
+  readonly hasSeveralIdentifiers?: boolean;
+}
+
+/** Maximum number of subscribers to inspect. Connected subscribers are inspected first. */
+const INSPECTED_MAX = 10_000;
+
+export interface ReceiversReport {
+  readonly receivers: readonly ReceiverReport[];
+  /** Number of receivers that were not inspected. */
+  readonly more: number;
+}
+
+/** Reports the receivers of a message. `groups` are the share groups for which this broker dispatches. */
+export function reportReceivers(
+  message: MessageQuery,
+  match: SessionMatch,
+  groups: SessionMatch['groups'],
+  inspectedMax = INSPECTED_MAX,
+): ReceiversReport {
+  const all = match.subscribers.reduce((sum, { size }) => sum + size, 0);
+  const isMany = all > inspectedMax;
+  const found = isMany ? match.receivers.slice(0, inspectedMax) : allReceivers(match);
+  const receivers = found.map((receiver) => ({
+    clientId: receiver.session.clientId,
+    fate: outcomeOf(message, receiver),
+    waiting: receiver.session.delivery.waiting.messages,
+    group: undefined,
+    ...(hasSeveralIdentifiers(receiver) && { hasSeveralIdentifiers: true }),
+  }));
+  return { receivers: [...receivers, ...groups.map(groupReport)], more: isMany ? all - found.length : 0 };
+}
+
+function hasSeveralIdentifiers(receiver: Receiver<Session>): boolean {
+  const port = receiver.session.openPort;
+  return port !== undefined && (identifiersFor(port, receiver)?.length ?? 0) > 1;
+}
+
+/** Returns all receivers, including offline sessions. A match with many receivers lists only the connected ones. */
+function allReceivers(match: SessionMatch): readonly Receiver<Session>[] {
+  return mergeReceivers(match.subscribers.map((subscribers) => Array.from(subscribers.values(), receiverOf)));
+}
+
+/**
+ * Minimum overhead of an MQTT 5 PUBLISH in addition to topic and payload. Only MQTT 5 clients set a maximum packet
+ * size.
+ */
+const HEAD_BYTES = 5;
+
+export function outcomeOf(message: MessageQuery, receiver: Receiver<Session>): ReceiverOutcome {
+  const { session } = receiver;
+  const terms = session.clientId === message.publisherId ? receiver.toPublisher : receiver;
+  if (terms === undefined) return 'no local';
+  const port = session.openPort;
+  if (port?.mayRead?.(message.topicName) === false) return 'revoked';
+  const packetBytes = message.payloadBytes + message.topicName.length + HEAD_BYTES; // a lower bound
+  if (port !== undefined && packetBytes > port.maximumPacketSize) return 'too large';
+  if (lowerQoS(message.qos, terms.qos) === 0) {
+    if (port === undefined) return 'not kept';
+    return port.isLeaving || port.writeBuffer.burstRefusal !== undefined ? 'slow' : 'got';
+  }
+  if (port === undefined) return session.lifetime === 'durable' ? 'away' : 'not kept';
+  if (session.delivery.capacity > 0) return 'got';
+  return session.delivery.waiting.isFull ? 'queue full' : 'behind';
+}
+
+function groupReport({ group, filter, members }: SharedGroup<GroupMember>): ReceiverReport {
+  const ready =
+    members.find(({ session }) => session.canTakeMessage) ?? members.find(({ session }) => session.isConnected);
+  const isStored = members.some(({ session, qos }) => qos > 0 && session.lifetime === 'durable');
+  const clients = members.filter(({ session }) => session !== QUEUE_MEMBER);
+  const [first] = clients;
+  const absent = isStored ? 'away' : 'nobody';
+  return {
+    clientId: (ready ?? first)?.session.clientId ?? '',
+    fate: ready === undefined ? absent : ready.session.canTakeMessage ? 'got' : 'behind',
+    waiting: 0,
+    group: { name: `$share/${group}/${filter}`, members: clients.length },
+  };
+}
+
+/** Maximum number of receivers listed by name. The rest are only counted. */
+const NAMED_MAX = 10;
+
+/** Formats the local receivers, and the other nodes to which the message is forwarded. */
+export function describeReceivers({ receivers, more }: ReceiversReport, otherNodes: readonly number[]): string {
+  const nodes = otherNodes.map((node) => `clients of node ${node}`);
+  if (receivers.length + nodes.length === 0) return 'nobody has subscribed to it';
+  const named = receivers
+    .slice(0, NAMED_MAX)
+    .map(({ clientId, fate, group }) => `${group?.name ?? clientId} (${fate})`);
+  const left = more + receivers.length - named.length;
+  return `for ${[...named, ...(left > 0 ? [`${left} more`] : []), ...nodes].join(', ')}`;
+}

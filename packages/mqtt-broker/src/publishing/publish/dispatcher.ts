@@ -1,0 +1,391 @@
+// Dispatches a message to its local subscribers. A message that no persistent session needs is dispatched immediately.
+// Other messages are dispatched once they are stored.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { ChangedSubscriptions, DeliveryPath } from '../../cluster/changed-subscriptions.js';
+import type { SubscribedPeers } from '../../cluster/peer-routing-table.js';
+import type { CountedTopic } from '../../diagnostics/live-topic-counters.js';
+import type { ConnectionWriteBuffer } from '../../network/buffers/connection-write-buffer.js';
+import { FanOutFrameBuffer } from '../../network/buffers/fan-out-frame-buffer.js';
+import { SMALL_BYTES_MAX } from '../../protocol/frame-reader.js';
+import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../../protocol/publish-frame.js';
+import type { SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
+import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
+import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
+import type { FilterOffsets } from '../../sessions/delivery/filter-offsets.js';
+import type { MessageListener } from '../../sessions/delivery/in-process-message-types.js';
+import type { LargeMessageBackpressure } from '../../sessions/delivery/large-message-backpressure.js';
+import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
+import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../../sessions/delivery/send-publish.js';
+import { shareName } from '../../sessions/delivery/subscriber-queue.js';
+import { MANY } from '../../sessions/routing/filter-subscribers.js';
+import type { Receiver } from '../../sessions/routing/subscription-index.js';
+import { queuedOffsetsOf } from '../../sessions/state/queued-offsets.js';
+import type { Session } from '../../sessions/state/session.js';
+import type { SessionIndex, SessionMatch } from '../../sessions/state/subscription-index-types.js';
+import type { ShareDispatcher } from '../../share-groups/dispatch/share-dispatcher.js';
+import type { StoredAt } from '../../storage/log/message-position.js';
+import type { MessageShards } from '../../storage/log/message-shards.js';
+import type { SessionOrders } from '../retained/session-orders.js';
+import type { InProcessSubscribers } from './in-process-subscribers.js';
+
+/**
+ * If a topic has at least this many receivers, QoS 0 frames are written to a shared batch. The batch is rebuilt
+ * whenever a receiver is added or removed.
+ */
+const WIDE = MANY;
+/** Maximum size of a frame that is copied into a batch. Larger frames are passed by reference. */
+const BATCHED_FRAME_BYTES_MAX = 4096;
+/** Maximum number of receivers identified in the drop events of one QoS 0 message. The rest are only counted. */
+const DROPS_NAMED_MAX = 16;
+assert(BATCHED_FRAME_BYTES_MAX <= INLINE_PAYLOAD_BYTES_MAX, 'a batched frame must have an inline payload');
+
+const NO_GROUPS: SessionMatch['groups'] = [];
+
+type AudienceKind = 'stream' | 'durable' | 'transient';
+
+/**
+ * Describes the subscribers of a topic. It is cached with the match result, and invalidated when a subscription
+ * changes.
+ */
+export class Audience implements CountedTopic {
+  /** Undefined if the shard depends on the publisher. */
+  readonly shard: number | undefined;
+  /**
+   * `durable`: a persistent session subscribes at QoS 1 or 2, so QoS 1 and 2 messages are stored. `stream`: the topic
+   * belongs to a stream, so all messages are stored.
+   */
+  readonly kind: AudienceKind;
+  /** Peers that subscribe to the topic, or undefined if there are none. */
+  readonly peers: SubscribedPeers | undefined;
+  /** The per-filter lists in which the positions of stored messages are recorded for offline sessions. */
+  offsetLists: readonly FilterOffsets[] | undefined;
+  batches: WideBatches | undefined;
+  counted: CountedTopic['counted'];
+  second = 0;
+  /** The connected receivers, for quotas. They are counted again after `uses` messages, because a disconnect keeps the list. */
+  fanOut: { readonly receivers: unknown; readonly connected: number; uses: number } | undefined;
+
+  constructor(shard: number | undefined, kind: AudienceKind, peers: SubscribedPeers | undefined) {
+    this.shard = shard;
+    this.kind = kind;
+    this.peers = peers;
+  }
+}
+
+/** Looks up the peers that subscribe to a topic. */
+export interface PeerLookup {
+  subscribedPeers(topicName: string, isShared: boolean): SubscribedPeers | undefined;
+}
+
+interface Arrival {
+  /** The log position of the message. */
+  readonly at: StoredAt | undefined;
+  readonly came?: 'in time' | 'late';
+}
+
+interface WideBatches {
+  /** The receivers that `batches` were built for. */
+  readonly receivers: readonly Receiver<Session>[];
+  readonly batches: readonly {
+    readonly version: 4 | 5;
+    readonly batch: FanOutFrameBuffer<ConnectionWriteBuffer>;
+    readonly members: number;
+  }[];
+  /** Receivers that need individual frames. */
+  readonly apart: readonly Receiver<Session>[];
+}
+
+/** Finds the local receivers of a message and delivers the message to them. */
+export class Dispatcher {
+  readonly #index: SessionIndex;
+  readonly #shares: ShareDispatcher;
+  readonly #stats: DeliveryStats;
+  readonly #shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
+  readonly #inProcessSubscribers: InProcessSubscribers;
+  readonly #offlineIndex: OfflineIndex;
+  readonly #largeMessages: LargeMessageBackpressure;
+  readonly #peerLookup: PeerLookup;
+  readonly #changedSubscriptions: ChangedSubscriptions;
+  readonly #orders: SessionOrders;
+  /** The message that is being written to shared batches. */
+  #wide: OutgoingMessage | undefined;
+
+  constructor(deps: {
+    readonly index: SessionIndex;
+    readonly shares: ShareDispatcher;
+    readonly stats: DeliveryStats;
+    readonly shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
+    readonly inProcessSubscribers: InProcessSubscribers;
+    readonly offlineIndex: OfflineIndex;
+    readonly largeMessages: LargeMessageBackpressure;
+    readonly cluster: PeerLookup;
+    readonly changedSubscriptions: ChangedSubscriptions;
+    readonly orders: SessionOrders;
+  }) {
+    this.#orders = deps.orders;
+    this.#index = deps.index;
+    this.#shares = deps.shares;
+    this.#stats = deps.stats;
+    this.#shards = deps.shards;
+    this.#inProcessSubscribers = deps.inProcessSubscribers;
+    this.#offlineIndex = deps.offlineIndex;
+    this.#largeMessages = deps.largeMessages;
+    this.#peerLookup = deps.cluster;
+    this.#changedSubscriptions = deps.changedSubscriptions;
+  }
+
+  match(topicName: string): SessionMatch {
+    return this.#index.match(topicName);
+  }
+
+  audience(match: SessionMatch): Audience {
+    return match.attachment instanceof Audience ? match.attachment : this.#audienceOf(match);
+  }
+
+  #audienceOf(match: SessionMatch): Audience {
+    const { topicName } = match;
+    const stream = this.#shards.streams.shardOf(topicName);
+    const shard = stream ?? this.#shards.shardOfTopic(topicName);
+    const peers = this.#peerLookup.subscribedPeers(topicName, match.groups.length > 0);
+    const isStored =
+      match.isStored || peers?.isStored === true || match.groups.some((group) => this.#shares.needsCursor(group));
+    const audience = new Audience(shard, stream !== undefined ? 'stream' : isStored ? 'durable' : 'transient', peers);
+    match.attachment = audience;
+    return audience;
+  }
+
+  /** Invalidates the cached receivers after a session starts or stops needing a check for each message. */
+  receiversChanged(): void {
+    this.#index.forgetReceivers();
+  }
+
+  hasListeners(): boolean {
+    return this.#inProcessSubscribers.size > 0;
+  }
+
+  listen(topicFilter: string, listener: MessageListener): () => void {
+    return this.#inProcessSubscribers.listen(topicFilter, listener);
+  }
+
+  dispatch(message: OutgoingMessage, match: SessionMatch, at?: StoredAt): void {
+    if (at !== undefined && message.qos > 0) this.#offlineIndex.record(this.#offsetListsFor(match), at);
+    if (message.qos === 0 && match.receivers.length >= WIDE && !message.retain && !this.#orders.mayHold(match))
+      this.#dispatchWide(message, match);
+    else this.#deliverEach(message, match.receivers, at);
+    if (match.groups.length > 0) this.#dispatchToGroups(message, match, at);
+    if (this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
+  }
+
+  /** Records a stored message that has expired before it reached its queues. */
+  onExpired({ topicName, qos }: OutgoingMessage): void {
+    if (qos === 0) return;
+    const match = this.match(topicName);
+    const queues = new Set(this.groupsOf(match).map(shareName));
+    for (const subscribers of match.subscribers)
+      for (const one of subscribers.values())
+        if (one.qos > 0 && one.session.lifetime === 'durable') queues.add(one.session.clientId);
+    // A queue that later reads this part of the log records the message again.
+    for (const queue of queues) this.#stats.discards.record({ queue, cause: 'expired', isExact: false });
+  }
+
+  #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {
+    for (const group of this.groupsOf(match)) this.#shares.dispatch(message, group, at);
+    if (at !== undefined) this.#shares.dispatchDelegated(message, match.groups, at);
+  }
+
+  /**
+   * Dispatches a message to the receivers on one delivery path: in log order, or directly. A `late` direct message is
+   * not delivered to persistent sessions, because they may have received it on another broker.
+   */
+  dispatchBy(
+    path: DeliveryPath,
+    message: OutgoingMessage,
+    match: SessionMatch,
+    { at, came = 'in time' }: Arrival,
+  ): void {
+    assert(path === 'direct' || at !== undefined, 'a message read from the log must have a position');
+    if (path === 'log' && at !== undefined) this.#offlineIndex.record(this.#offsetListsFor(match), at);
+    for (const receiver of match.receivers) {
+      if (this.#pathOf(message, receiver, at) !== path) continue;
+      if (path === 'log' && at !== undefined) this.#deliverRead(message, receiver, at);
+      else if (receiver.session.lifetime === 'transient') this.#deliver(message, receiver, undefined);
+      // This persistent session subscribed at QoS 1 or 2, but the message was published before the peers received the
+      // filter. Deliver the message at QoS 0, even if the send window is full.
+      else if (came === 'in time') this.#deliver(message, receiver.qos > 0 ? atQoS0(receiver) : receiver, undefined);
+    }
+    for (const group of this.groupsOf(match)) {
+      const isRead = message.qos > 0 && this.#shares.backlogOf(group).isDurable;
+      if (isRead === (path === 'log')) this.#shares.dispatch(message, group, isRead ? at : undefined);
+    }
+    if (path === 'log' && at !== undefined) this.#shares.dispatchDelegated(message, match.groups, at);
+    if (path === 'direct' && this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
+  }
+
+  /** Returns the lists in which the position of a stored message is recorded, excluding those of share groups. */
+  #offsetListsFor(match: SessionMatch): readonly FilterOffsets[] {
+    const audience = this.audience(match);
+    audience.offsetLists ??= match.subscribers.flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
+    return audience.offsetLists;
+  }
+
+  /** Returns the matching share groups if this broker is the group coordinator, and none otherwise. */
+  groupsOf({ groups }: SessionMatch): SessionMatch['groups'] {
+    return this.#shares.isCoordinator ? groups : NO_GROUPS;
+  }
+
+  #deliver(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): void {
+    const { session } = receiver;
+    const terms = session.clientId === message.publisherId ? receiver.toPublisher : receiver;
+    if (terms === undefined) {
+      // No Local. The cursor of a persistent session advances past the message automatically.
+      return;
+    }
+    const qos = lowerQoS(message.qos, terms.qos);
+    if (qos === 0) this.#deliverQoS0(message, terms);
+    else if (at === undefined) this.#deliverUnstored(message, terms);
+    else if (!session.mayStartAfter(at) || this.#pathOf(message, receiver, at))
+      this.#deliverStored(session, message, terms, at);
+  }
+
+  #deliverStored(session: Session, message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
+    if (!this.#orders.of(session)?.hold({ message, terms, at: session.durable && at }))
+      session.delivery.deliverStored(message, terms, at);
+  }
+
+  /**
+   * If a persistent session had subscribed at QoS 1 or 2 when the message arrived, the message would be stored. So only
+   * a QoS 0 subscription can owe it.
+   */
+  #deliverUnstored(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
+    const { session } = terms;
+    if (session.lifetime === 'transient') {
+      if (!this.#orders.of(session)?.hold({ message, terms })) session.delivery.deliver(message, terms);
+    } else if (this.#hasQoS0Subscription(session, message.topicName)) this.#deliverQoS0(message, { ...terms, qos: 0 });
+  }
+
+  #hasQoS0Subscription(session: Session, topicName: string): boolean {
+    if (this.#index.filtersOf(topicName).some((subscribers) => subscribers.of(session)?.qos === 0)) return true;
+    return this.#changedSubscriptions.wasDirect(session, topicName);
+  }
+
+  /** Delivers a message read from the log, with the subscription options that apply at its position. */
+  #deliverRead(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt): void {
+    const { session } = receiver;
+    const terms = session.mayStartAfter(at) ? session.grantFor(message, at, this.#index) : undefined;
+    if (terms === undefined) this.#deliver(message, receiver, at);
+    else if (terms.qos > 0) this.#deliverStored(session, message, terms, at);
+    else this.#deliverQoS0(message, { ...terms, session });
+  }
+
+  /**
+   * Returns the delivery path for a session, or undefined if the message was published before the session subscribed.
+   */
+  #pathOf(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): DeliveryPath | undefined {
+    const { session } = receiver;
+    if (at === undefined || message.qos === 0 || session.lifetime === 'transient') return 'direct';
+    const terms = session.mayStartAfter(at) ? session.grantFor(message, at, this.#index) : receiver;
+    if (terms !== undefined && terms.qos > 0) return 'log';
+    return this.#changedSubscriptions.pathOf(session, message.topicName, at) ?? (terms && 'direct');
+  }
+
+  #deliverQoS0(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
+    const port = terms.session.openPort;
+    if (port === undefined) return; // QoS 0 is not queued for offline clients
+    if (this.#orders.of(terms.session)?.hold({ message, terms })) return;
+    if (port.congested || message.payload.length > SMALL_BYTES_MAX) sendOrDrop(port, { message, terms }, this.#stats);
+    else sendPublish(port, { message, terms }, this.#stats);
+    if (port.congested) this.#largeMessages.fill(port, message);
+  }
+
+  #dispatchWide(message: OutgoingMessage, match: SessionMatch): void {
+    const audience = this.audience(match);
+    if (audience.batches?.receivers !== match.receivers) audience.batches = this.#batchWide(match.receivers);
+    const { batches, apart } = audience.batches;
+    // Check the frame size of every protocol version before delivering to any receiver, because MQTT 5 properties
+    // enlarge the frame. With tracing on, each receiver gets an individual frame, so that the trace can identify it.
+    if (
+      this.#stats.traces.isOn ||
+      batches.some(({ version }) => plainFrame(message, version).bytes > BATCHED_FRAME_BYTES_MAX)
+    ) {
+      this.#deliverEach(message, match.receivers, undefined);
+      return;
+    }
+    for (const { version, batch, members } of batches) {
+      const frame = plainFrame(message, version);
+      this.#wide = message;
+      assert(frame.payload === undefined, 'a batched frame must contain its payload');
+      batch.append(frame);
+      this.#stats.onDelivered(message.payload.length, members);
+    }
+    this.#wide = undefined;
+    this.#deliverEach(message, apart, undefined);
+  }
+
+  #deliverEach(message: OutgoingMessage, receivers: readonly Receiver<Session>[], at: StoredAt | undefined): void {
+    // An iterator would use a third of V8's inlining budget and prevent #deliver() from being inlined.
+    for (let i = 0; i < receivers.length; i++) this.#deliver(message, receivers[i] as Receiver<Session>, at);
+  }
+
+  /**
+   * Splits the receivers of a high fan-out topic into those that can share a batch and those that need individual
+   * frames.
+   */
+  #batchWide(receivers: readonly Receiver<Session>[]): WideBatches {
+    const v4: ConnectionWriteBuffer[] = [];
+    const v5: ConnectionWriteBuffer[] = [];
+    const apart: Receiver<Session>[] = [];
+    for (const receiver of receivers) {
+      const port = receiver.session.openPort;
+      if (port === undefined) continue;
+      const plain =
+        receiver.toPublisher === receiver && receiver.subscriptionIdentifiers === undefined && !hasDeliveryChecks(port);
+      if (!plain || port.maximumPacketSize < BATCHED_FRAME_BYTES_MAX) apart.push(receiver);
+      else if (port.version === 5) v5.push(port.writeBuffer);
+      else v4.push(port.writeBuffer);
+    }
+    const batches: WideBatches['batches'][number][] = [];
+    if (v4.length > 0) batches.push(this.#batchOf(v4, 4));
+    if (v5.length > 0) batches.push(this.#batchOf(v5, 5));
+    return { receivers, batches, apart };
+  }
+
+  #batchOf(members: readonly ConnectionWriteBuffer[], version: 4 | 5): WideBatches['batches'][number] {
+    const [first] = members;
+    assert(first, 'a batch must have members');
+    const onSkipped = (skipped: readonly ConnectionWriteBuffer[]) => this.#deferOrDrop(skipped, version);
+    return {
+      version,
+      batch: new FanOutFrameBuffer(first.flushScheduler, { members, onSkipped }),
+      members: members.length,
+    };
+  }
+
+  /** Queues or drops the current message for the members that its batch skipped. */
+  #deferOrDrop(members: readonly ConnectionWriteBuffer[], version: 4 | 5): void {
+    const message = this.#wide;
+    assert(message, 'a batch can skip members only during dispatch');
+    const { topicName: topic } = message;
+    const frame = plainFrame(message, version);
+    let dropped = 0;
+    for (const writeBuffer of members) {
+      if (!writeBuffer.congested || writeBuffer.admitsBurst(frame.bytes)) writeBuffer.writeFrame(frame, 0);
+      else if (++dropped <= DROPS_NAMED_MAX)
+        this.#stats.onCongested(writeBuffer.burstRefusal, { client: writeBuffer.clientId, topic });
+    }
+    if (dropped > DROPS_NAMED_MAX) this.#stats.drop('congested', { topic }, dropped - DROPS_NAMED_MAX);
+    this.#stats.onDelivered(message.payload.length, -dropped);
+  }
+}
+
+/** Returns the QoS 0 frame for receivers without special subscription options. */
+function plainFrame(message: OutgoingMessage, version: 4 | 5): PublishFrame {
+  return message.frame({ version, qos: 0, retain: false, identifiers: undefined });
+}
+
+/** Lowers a receiver to QoS 0, also for messages that its own client publishes. */
+function atQoS0(receiver: Receiver<Session>): Receiver<Session> {
+  const { toPublisher } = receiver;
+  return { ...receiver, qos: 0, toPublisher: toPublisher && { ...toPublisher, qos: 0 } };
+}

@@ -1,0 +1,76 @@
+import { assert } from '@robustmq/stdx/assert';
+import type { PeerConnection } from '../../cluster/peer-connection.js';
+import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { ReasonCode } from '../../protocol/reason-codes.js';
+import type { AckQueue } from '../../sessions/delivery/ack-queue.js';
+import type { PendingAck } from '../../sessions/delivery/pending-ack.js';
+import type { Session } from '../../sessions/state/session.js';
+import type { StoredAt } from '../../storage/log/message-position.js';
+import type { StorageCharge } from './storage-quota.js';
+
+const NO_CONTENT = { payload: Buffer.alloc(0), properties: undefined };
+
+/** An in-process publisher that is waiting for the outcome of its message. */
+export interface LocalWaiter {
+  resolve(): void;
+  reject(error: unknown): void;
+}
+
+/**
+ * An inbound message that cannot be acknowledged yet. It is waiting for a message shard, the retained shard or an
+ * earlier message from the same publisher.
+ */
+export class PendingPublish implements PendingAck {
+  message: OutgoingMessage;
+  /** 0 for QoS 0 and for the broker's own messages. */
+  readonly packetId: number;
+  readonly qos: 1 | 2;
+  /** The publisher; undefined for the broker itself. */
+  readonly session: Session | undefined;
+  readonly waiter: LocalWaiter | undefined;
+  /** The id that deduplicates the message across brokers. */
+  readonly producerId: string | undefined;
+  /** The queue that receives the acknowledgement. It is replaced if the client reconnects. */
+  acks: AckQueue | undefined;
+  onForgottenStored: PendingAck['onForgottenStored'];
+  answer: ReasonCode | undefined;
+  /** Number of outstanding dependencies: appends, earlier messages and peers (publish-ack-tracker.ts). */
+  waits = 0;
+  at: StoredAt | undefined;
+  /** `some`: a peer was unreachable. That peer receives the message later, or never if this broker stops first. */
+  peersReached: 'all' | 'some' = 'all';
+  /** The peers whose backpressure counts the message while it waits for storage. */
+  reserved: { readonly peers: readonly PeerConnection[]; readonly bytes: number } | undefined;
+  failure: unknown;
+  /** Set if a quota has been charged for its records. */
+  readonly charge: StorageCharge | undefined;
+
+  constructor(
+    message: OutgoingMessage,
+    from: {
+      readonly packetId?: number;
+      readonly session?: Session;
+      readonly acks?: AckQueue;
+      readonly waiter?: LocalWaiter;
+      readonly charge?: StorageCharge | undefined;
+      readonly producerId?: string | undefined;
+    },
+  ) {
+    this.message = message;
+    this.packetId = from.packetId ?? 0;
+    this.qos = message.qos === 2 ? 2 : 1;
+    assert(this.packetId === 0 || message.qos > 0, 'a QoS 0 message must have no packet id');
+    assert(from.waiter === undefined || from.acks === undefined, 'a message must be either from a client or local');
+    this.session = from.session;
+    this.acks = from.acks;
+    this.charge = from.charge;
+    this.waiter = from.waiter;
+    this.producerId = from.producerId;
+  }
+
+  /** The ack of a failed message may be withheld for seconds, during which no backlog counts the message's memory. */
+  releaseContent(): void {
+    assert(this.waits === 0, 'a pending message must keep its content');
+    this.message = this.message.changed(NO_CONTENT);
+  }
+}

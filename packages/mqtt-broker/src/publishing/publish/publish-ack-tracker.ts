@@ -1,0 +1,103 @@
+// Acknowledges a pending publish exactly once, after all its dependencies have completed.
+//
+// Invariants:
+//   - Every begin() is matched by an end(), on success and on failure. A message is not acknowledged while a wait is
+//     open.
+//   - If storing failed, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
+//     acknowledgement.
+//   - If the message of a QoS 2 packet from a persistent session may be stored, the packet is never rejected. Instead,
+//     the client is disconnected and resends the packet. A negative PUBREC would free the packet id (MQTT5 §4.3.3).
+//     After a restart, the broker would then mistake the next packet with that id for a retransmission.
+
+import { assert } from '@robustmq/stdx/assert';
+import { idOfPosition, type MessageDeduplicator } from '../../cluster/message-deduplicator.js';
+import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
+import { mayBeApplied } from '../../storage/log/ambiguous-append-resolver.js';
+import { reasonOfFailure, textOfFailure } from '../../storage/log/storage-reason-code.js';
+import type { AckLatency } from './ack-latency.js';
+import type { PendingPublish } from './pending-publish.js';
+
+export class PublishAckTracker {
+  readonly #once: MessageDeduplicator;
+  readonly #waits: AckLatency;
+
+  /** `once` tracks the messages that were delivered directly rather than through the log. */
+  constructor(once: MessageDeduplicator, waits: AckLatency) {
+    this.#once = once;
+    this.#waits = waits;
+  }
+
+  /** Adds a wait, which end() completes. */
+  begin(publication: PendingPublish): void {
+    assert(publication.answer === undefined, 'an acknowledged publish must have no new waits');
+    publication.waits++;
+  }
+
+  end(publication: PendingPublish): void {
+    assert(publication.waits > 0, 'each wait must end only once');
+    publication.waits--;
+    if (publication.waits === 0) this.#acknowledge(publication);
+  }
+
+  /** Delays the acknowledgement until `isStored` settles. */
+  waitFor(publication: PendingPublish, isStored: Promise<void>): void {
+    this.begin(publication);
+    isStored.then(
+      () => this.end(publication),
+      (error: unknown) => {
+        publication.failure ??= error;
+        this.end(publication);
+      },
+    );
+  }
+
+  #acknowledge(publication: PendingPublish): void {
+    const { failure, waiter, acks, packetId, message } = publication;
+    this.#waits.ended(publication);
+    if (failure !== undefined) publication.answer = reasonOfFailure(failure); // reported to the publisher
+    publication.answer ??= ReasonCode.success; // all required writes succeeded
+    assert(
+      failure === undefined || isFailure(publication.answer),
+      'a message that was not stored must not be acknowledged',
+    );
+    const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
+    const mayBeResent = next === 'repeat' || (message.qos === 2 && publication.peersReached === 'some');
+    // The message was already delivered on this broker. Record its id, so that a resend is not delivered here again.
+    if (mayBeResent && publication.at !== undefined) this.#once.remember(idOfPosition(publication.at));
+    if (failure !== undefined) waiter?.reject(failure);
+    else waiter?.resolve();
+    if (acks === undefined) return;
+    if (packetId === 0) {
+      acks.waitingQoS0--;
+      assert(acks.waitingQoS0 >= 0, 'a message must be settled only once');
+    } else if (next === 'repeat') acks.disconnect(publication.answer);
+    else if (failure !== undefined) {
+      publication.releaseContent();
+      acks.fail(publication, publication.answer, textOfFailure(failure));
+    } else acks.release();
+  }
+}
+
+/**
+ * Updates the session's inbound QoS 2 state. Returns `repeat` if the packet must stay unacknowledged so that the client
+ * resends it.
+ */
+function settleIncoming(publication: PendingPublish): 'answer' | 'repeat' {
+  const { session, packetId, answer, at, peersReached, failure } = publication;
+  if (session === undefined) return 'answer';
+  const isDurable = session.lifetime === 'durable';
+  if (!session.incoming.isStoring(publication)) {
+    if (at !== undefined) publication.onForgottenStored?.(at);
+    return 'answer';
+  }
+  if (answer === undefined || answer < ReasonCode.unspecifiedError) {
+    session.incoming.set(packetId, { kind: 'received', at, peersReached });
+    return 'answer';
+  }
+  if (isDurable && at !== undefined) {
+    session.incoming.set(packetId, { kind: 'restored', at });
+    return 'repeat';
+  }
+  session.incoming.take(packetId); // nothing was stored; a negative PUBREC or a close ends the flow
+  return isDurable && mayBeApplied(failure) ? 'repeat' : 'answer'; // a restart finds out if it was stored
+}

@@ -1,0 +1,852 @@
+// Implements the publish path: from the PUBLISH packet through storage and dispatch to the acknowledgement.
+//
+// Invariants:
+//   - A QoS 1 or 2 message is acknowledged with success only after it is stored wherever it is needed. If a persistent
+//     session subscribes to it, it is stored in its message shard. If it is retained, it is stored in the retained
+//     shard. If another broker may have taken over from this one, the message is stored even without a persistent
+//     subscriber (replaced-broker-check.ts).
+//   - If storing fails, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
+//     acknowledgement. The client then retries. Messages that the client sent before it could see the failure are
+//     rejected too. Otherwise they would be stored before the retried message.
+//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted
+//     (duplicate-qos2-publish.ts). [MQTT-4.3.3-10]
+//   - Messages from one publisher to one topic are delivered in arrival order. A message that needs no storage
+//     therefore waits until earlier messages are stored. The protocol requires no order across QoS levels
+//     [MQTT-4.6.0-6], but clients rely on it.
+//   - A publisher that uses only QoS 0 waits for storage only in a stream, or behind a retained message of the same
+//     topic. Those are delivered in one order, so that subscribers end up with the value that is retained.
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { type FeedHint, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import type { ClusterFacade, PeerMessageOrigin } from '../../cluster/cluster-facade.js';
+import { forwardToPeers, sendPayloadAhead } from '../../cluster/forward-to-peers.js';
+import type { FrameOutcome } from '../../cluster/frame-resend-buffer.js';
+import { idOfPosition, MessageDeduplicator } from '../../cluster/message-deduplicator.js';
+import type { PayloadTransfer } from '../../cluster/payload-transfers.js';
+import type { SubscribedPeers } from '../../cluster/peer-routing-table.js';
+import type { LiveTopicCounters } from '../../diagnostics/live-topic-counters.js';
+import type { BackpressureGate } from '../../limits/backpressure-gate.js';
+import { type ClientQuota, SUBSCRIBERS_PER_MESSAGE } from '../../limits/client-quota.js';
+import { RateLimitedEventLog } from '../../limits/rate-limited-event-log.js';
+import { LARGE_BYTES } from '../../protocol/frame-reader.js';
+import type { Message } from '../../protocol/message.js';
+import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { PublishPacket, QoS } from '../../protocol/packets.js';
+import { ReasonCode } from '../../protocol/reason-codes.js';
+import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
+import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
+import { checkArrival } from '../../sessions/delivery/message-expiry.js';
+import type { QueueMemoryBudget } from '../../sessions/delivery/queue-memory-budget.js';
+import type { LinkToClient } from '../../sessions/state/session.js';
+import type { SessionMatch } from '../../sessions/state/subscription-index-types.js';
+import { errorForLaterRecords } from '../../storage/log/ambiguous-append-resolver.js';
+import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
+import type { DispatchedOffsets } from '../../storage/log/dispatched-offsets.js';
+import { FENCE_RECORD } from '../../storage/log/fence-record.js';
+import type { MessageProducer as Producer } from '../../storage/log/find-earlier-attempt.js';
+import type { StoredAt } from '../../storage/log/message-position.js';
+import type { MessageShards } from '../../storage/log/message-shards.js';
+import { OrderedLogDispatcher, type OrderedLogDispatcherDeps } from '../../storage/log/ordered-log-dispatcher.js';
+import { ShardAppender, type ShardAppenderHandler } from '../../storage/log/shard-appender.js';
+import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
+import type { ReplacedBrokerCheck } from '../../storage/metadata/replaced-broker-check.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import { AckLatency } from './ack-latency.js';
+import { AppendGate } from './append-gate.js';
+import { commitDelayOf } from './commit-delay.js';
+import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
+import type { Audience, Dispatcher } from './dispatcher.js';
+import { feedHintsFor } from './feed-hints.js';
+import { PendingPublish } from './pending-publish.js';
+import { PublishAckTracker } from './publish-ack-tracker.js';
+import { reservePriorityOf } from './reserve-priority.js';
+import { birthCertificateOf } from './sparkplug-birth-certificate.js';
+import { type Records, StorageCharge } from './storage-quota.js';
+import { UndispatchedMessages } from './undispatched-messages.js';
+
+export interface PublishPathDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly dispatcher: Dispatcher;
+  readonly stats: DeliveryStats;
+  readonly retained: RetainedStore;
+  readonly storage: ShardStorage;
+  readonly commitDelayMs: number;
+  readonly newBacklog: () => BackpressureGate;
+  readonly queueBudget: QueueMemoryBudget;
+  readonly ownership: ReplacedBrokerCheck;
+  readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages' | 'shardOfPublisher'>;
+  readonly reader: CachedPageReader;
+  readonly dispatched: DispatchedOffsets;
+  readonly cluster: Pick<ClusterFacade, 'filterVersions' | 'feedReadersOf'>;
+  readonly feedFilterOf: OrderedLogDispatcherDeps['feedFilterOf'];
+  /** Topics under live observation. */
+  readonly liveTopics: LiveTopicCounters;
+  /** Called after a stored message was dispatched. */
+  readonly onDispatched: (message: OutgoingMessage, at: StoredAt) => void;
+}
+
+interface MatchedPublish {
+  /**
+   * The match from this event-loop iteration. A stored message is matched again after its append, because subscriptions
+   * may have changed.
+   */
+  readonly match: SessionMatch;
+  /** True if earlier messages from this publisher may still be pending. */
+  readonly mustFollow: boolean;
+}
+
+/** A message and its match, valid in the event-loop iteration in which the packet arrived. */
+interface Matched {
+  readonly message: OutgoingMessage;
+  readonly match: SessionMatch;
+  readonly audience: Audience;
+  readonly charge?: StorageCharge | undefined;
+}
+
+type ChargedMessage = Pick<PublishPacket, 'topicName' | 'payload' | 'qos' | 'retain'>;
+
+/** Publishes all messages of one broker. */
+export class PublishPath implements ShardAppenderHandler<PendingPublish> {
+  readonly log: ShardAppender<PendingPublish>;
+  /** Decides when each message is acknowledged. */
+  readonly settlement: PublishAckTracker;
+  readonly acks: AckLatency;
+  readonly gate = new AppendGate();
+  readonly #deps: PublishPathDeps;
+  readonly #undispatched = new UndispatchedMessages();
+  readonly #follower: OrderedLogDispatcher;
+  /** Failed appends, counted by error code. */
+  readonly #failures: RateLimitedEventLog<string>;
+  /**
+   * Producers whose message was delivered without being stored. If retaining the message failed, a retry only retains
+   * it.
+   */
+  readonly #deliveredUnstored = new WeakSet<Producer>();
+  /** Deduplicates messages that this broker or a peer may republish. */
+  readonly #once = new MessageDeduplicator();
+  /** Numbers of messages forwarded to peers, and of messages that await confirmation from peers. */
+  forwarded = 0;
+  awaitingPeers = 0;
+  received = 0;
+  /** Number of received messages that the broker published itself under $SYS. */
+  sysMessages = 0;
+  /** Payload bytes received from clients. */
+  receivedBytes = 0;
+  stored = 0;
+  /** Payload bytes stored. */
+  storedBytes = 0;
+
+  constructor(deps: PublishPathDeps) {
+    this.#deps = deps;
+    this.acks = new AckLatency(deps.clock);
+    this.settlement = new PublishAckTracker(this.#once, this.acks);
+    const { clock, logger, storage, shards, newBacklog, reader, dispatched } = deps;
+    this.#follower = new OrderedLogDispatcher({
+      reader,
+      dispatched,
+      feedFilterOf: deps.feedFilterOf,
+      onRead: (message, place, nowMs) => this.#onRead(message, place, nowMs),
+    });
+    this.log = new ShardAppender(
+      {
+        storage,
+        clock,
+        handler: this,
+        fence: FENCE_RECORD,
+        follower: this.#follower,
+        newBacklog,
+        failAfterRefused: 'refused',
+      },
+      shards.ids.map((id, n) => ({ id, end: at(shards.ends, n), storage: at(shards.storages, n) })),
+    );
+    this.#failures = new RateLimitedEventLog(clock, (code, fields) =>
+      logger.error(
+        { code, ...fields },
+        'messages could not be stored; publishers are notified, and the messages are not delivered',
+      ),
+    );
+  }
+
+  /**
+   * Sends the payload of a large PUBLISH to peers before receive() is called. Returns undefined if no peer needs the
+   * payload.
+   */
+  sendAhead({ topicName, payload, qos }: PublishPacket): PayloadTransfer | undefined {
+    const { dispatcher } = this.#deps;
+    const { peers, kind } = dispatcher.audience(dispatcher.match(topicName));
+    if (peers === undefined) return undefined;
+    return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? peers.any : peers.live);
+  }
+
+  /** Asks storage for the turn of a large message. Waiting in the shard's order would delay the small ones behind it. */
+  reserveStorage(
+    { topicName, qos, payload }: PublishPacket,
+    publisherId: string,
+  ): { readonly granted: Promise<void>; releaseWhenStored(): void } | undefined {
+    const { dispatcher, storage } = this.#deps;
+    const audience = dispatcher.audience(dispatcher.match(topicName));
+    if (!this.#needsStorage(qos, audience)) return undefined;
+    const shard = this.#shardOf(audience, publisherId);
+    const reservation = storage.reserveAppend(this.log.idOf(shard), payload.length);
+    if (reservation === undefined) return undefined;
+    const releaseWhenStored = () => void this.log.settled(shard).then(() => reservation.release());
+    return { granted: reservation.granted, releaseWhenStored };
+  }
+
+  /** Returns the backlogs of storage and of peers to which receive() would add this message. */
+  backlogsOf({ topicName, qos, retain }: PublishPacket): BackpressureGate[] {
+    const { dispatcher, retained } = this.#deps;
+    const audience = dispatcher.audience(dispatcher.match(topicName));
+    const isStored = this.#needsStorage(qos, audience);
+    const backlogs = isStored ? [this.#backlogOf(audience)] : [];
+    if (retain) backlogs.push(retained.backlog);
+    for (const { backpressure } of (qos > 0 && audience.peers?.live) || []) {
+      const backlog = backpressure.backlogFor(isStored ? 'after storage' : 'at once');
+      if (backlog !== undefined) backlogs.push(backlog);
+    }
+    return backlogs;
+  }
+
+  /** Handles an authorized PUBLISH from a client. `after will`: its previous will may be pending on this topic. */
+  receive(link: LinkToClient, packet: PublishPacket, order?: 'after will'): void {
+    this.received++;
+    link.published++;
+    this.receivedBytes += packet.payload.length;
+    const message = messageOf(link, packet, this.#deps.clock);
+    const { dispatcher, queueBudget, liveTopics, stats } = this.#deps;
+    const match = dispatcher.match(packet.topicName);
+    const audience = dispatcher.audience(match);
+    const { quota } = link.port;
+    const charge = quota && this.#chargeQuota(link, quota, packet, match);
+    if (charge === false) return;
+    if (liveTopics.isOn) liveTopics.count(message, audience);
+    if (stats.traces.isOn) this.#traceReceivers(link, packet, match);
+    if (!order && !packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
+      this.#publishFast(link, packet, { message, match, audience });
+    else this.#publishPending(link, packet, { message, match, audience, charge }, order);
+    if (queueBudget.isTight)
+      queueBudget.pauseIfTight(link, message, { isStored: this.#needsStorage(packet.qos, audience) });
+    const certificate = birthCertificateOf(packet);
+    // storage failures are logged elsewhere
+    if (certificate !== undefined) this.#retainCertificate(certificate, quota).catch(() => {});
+  }
+
+  /** Returns false if the message is refused, and undefined if it needs no storage. */
+  #chargeQuota(
+    link: LinkToClient,
+    quota: ClientQuota,
+    packet: PublishPacket,
+    match: SessionMatch,
+  ): StorageCharge | undefined | false {
+    const audience = this.#deps.dispatcher.audience(match);
+    const records = this.#chargedRecords(packet, audience);
+    const charge = records && new StorageCharge(quota, packet, records);
+    if (charge?.applyTo(link, packet) === false) return false;
+    if (match.receivers.length >= SUBSCRIBERS_PER_MESSAGE) quota.chargeFanOut(connectedReceivers(match, audience));
+    return charge;
+  }
+
+  /** Returns the records of a message that count toward `stored_per_day`, if any. */
+  chargedRecords(message: ChargedMessage): Records | undefined {
+    const { dispatcher } = this.#deps;
+    return this.#chargedRecords(message, dispatcher.audience(dispatcher.match(message.topicName)));
+  }
+
+  #chargedRecords(message: ChargedMessage, { kind }: Audience): Records | undefined {
+    // A message that is stored only because the lease is uncertain is free.
+    const logged = kind === 'stream' || (kind === 'durable' && message.qos > 0);
+    const isFree = message.retain ? this.#freesStorage(message, logged) : !logged;
+    return isFree ? undefined : { logged, retained: message.retain };
+  }
+
+  /** An empty retained message for a topic that has none deletes nothing, so it must not fill the log for free. */
+  #freesStorage({ topicName, payload }: ChargedMessage, isLogged: boolean): boolean {
+    const { retained } = this.#deps;
+    if (payload.length > 0) return false;
+    return !isLogged || retained.bytesOf(topicName) !== undefined || retained.isBeingReplaced(topicName);
+  }
+
+  /** If the copy exceeds a quota, the earlier one is deleted, because it describes another session of the node. */
+  #retainCertificate(certificate: LocalMessage, quota: ClientQuota | undefined): Promise<void> {
+    const { retained } = this.#deps;
+    const records = quota && this.chargedRecords(certificate);
+    const charge = quota && records && new StorageCharge(quota, { properties: undefined, ...certificate }, records);
+    if (charge?.applyToCopy() !== false) return this.publishLocal(certificate, charge);
+    return retained.removeOlder({ ...certificate, publishedAtMs: retained.timeOfNext(certificate) });
+  }
+
+  #traceReceivers({ port }: LinkToClient, { topicName, qos, payload }: PublishPacket, match: SessionMatch): void {
+    const { dispatcher, stats } = this.#deps;
+    const message = { topicName, qos, payloadBytes: payload.length, publisherId: port.clientId };
+    const subscribedPeers = dispatcher.audience(match).peers?.any ?? [];
+    const nodes = subscribedPeers.map(({ node }) => node);
+    const trace = () => describeReceivers(reportReceivers(message, match, dispatcher.groupsOf(match)), nodes);
+    stats.traces.note(port, { way: 'broker', topic: topicName, say: trace });
+  }
+
+  /**
+   * Slow path: publishes a message that must be stored, retained or confirmed by peers, or that follows such a message.
+   */
+  #publishPending(
+    link: LinkToClient,
+    packet: PublishPacket,
+    { message, match, audience, charge }: Matched,
+    order?: 'after will',
+  ): void {
+    const mustFollow = order !== undefined || (packet.retain && packet.qos > 0) || !link.acks.isClear;
+    if (packet.qos === 0) {
+      link.acks.waitingQoS0++; // until settled, possibly at once
+      this.#publish(new PendingPublish(message, { acks: link.acks, charge }), { match, mustFollow });
+      if (link.acks.waitingQoS0 > 0) this.#backlogOf(audience).holdIfFull(link); // streams also store QoS 0
+      if (link.acks.retainingQoS0 > 0) this.#deps.retained.backlog.holdIfFull(link);
+      return;
+    }
+    const publication = new PendingPublish(message, {
+      packetId: packet.packetId,
+      session: link.session,
+      acks: link.acks,
+      charge,
+    });
+    this.acks.begun(publication);
+    if (packet.qos === 2) link.session.incoming.set(packet.packetId, { kind: 'storing', ack: publication });
+    link.acks.push(publication);
+    this.#publish(publication, { match, mustFollow });
+    if (packet.dup && packet.retain) this.#deps.retained.recordRepeat(message);
+    this.#applyBackpressure(link, audience, packet);
+  }
+
+  /**
+   * Fast path: delivers and acknowledges a message in the current event-loop iteration. Most messages take this path.
+   */
+  #publishFast(link: LinkToClient, { qos, packetId }: PublishPacket, { message, match, audience }: Matched): void {
+    const { dispatcher } = this.#deps;
+    assert(!message.retain, 'a retained message must take the slow path');
+    let reason: ReasonCode = ReasonCode.success;
+    if (!match.isEmpty || dispatcher.hasListeners()) dispatcher.dispatch(message, match);
+    else reason = ReasonCode.noMatchingSubscribers;
+    if (qos === 0) {
+      if (audience.peers !== undefined) this.#sendQoS0(message, audience.peers);
+      return;
+    }
+    if (qos === 2) link.session.incoming.set(packetId, RECEIVED);
+    this.acks.atOnce++;
+    link.acks.acknowledge(packetId, qos, reason);
+  }
+
+  #sendQoS0(message: OutgoingMessage, peers: SubscribedPeers): void {
+    this.forwarded += forwardToPeers(message, peers, noAck, UNSTORED);
+  }
+
+  /**
+   * Returns whether the message can be acknowledged immediately: it needs no confirmation from a peer, and no earlier
+   * message from this publisher to this topic is pending.
+   */
+  #mayPass(link: LinkToClient, { qos }: PublishPacket, audience: Audience): boolean {
+    return (audience.peers === undefined || qos === 0) && (link.acks.isClear || !this.#hasPending(link, audience));
+  }
+
+  #hasPending({ session }: LinkToClient, audience: Audience): boolean {
+    return this.gate.isPaused || this.log.isBusy(this.#shardOf(audience, session.clientId));
+  }
+
+  #shardOf({ shard }: Audience, publisherId: string): number {
+    return shard ?? this.#deps.shards.shardOfPublisher(publisherId);
+  }
+
+  /** Returns whether the message must be stored. Most messages have no persistent subscriber and are not stored. */
+  #needsStorage(qos: QoS, { kind }: Audience): boolean {
+    return kind === 'stream' || (qos > 0 && (kind === 'durable' || !this.#deps.ownership.isCertain));
+  }
+
+  /** Applies backpressure to the publisher while the storage backlog is full. */
+  #applyBackpressure(link: LinkToClient, audience: Audience, { retain }: PublishPacket): void {
+    this.#backlogOf(audience).holdIfFull(link);
+    if (retain) this.#deps.retained.backlog.holdIfFull(link);
+  }
+
+  /** Publisher shards are in the storage of shard 0. */
+  #backlogOf({ shard = 0 }: Audience): BackpressureGate {
+    return this.log.backlogOf(shard);
+  }
+
+  /** Publishes a message from the broker itself or from the embedding application. */
+  publishLocal(message: LocalMessage, charge?: StorageCharge): Promise<void> {
+    this.received++;
+    if (message.topicName.startsWith('$SYS/')) this.sysMessages++;
+    this.#deps.ownership.refresh();
+    const nowMs = this.#deps.clock.wallTime();
+    const { topicName, payload, qos, retain, properties, messageExpiryInterval } = message;
+    const expiresAtMs = messageExpiryInterval === undefined ? undefined : nowMs + messageExpiryInterval * 1000;
+    const fields = { topicName, payload, qos, retain, properties, publisherId: '', publishedAtMs: nowMs, expiresAtMs };
+    return this.#publishAndWait(new OutgoingMessage(fields, nowMs, 'lent'), { charge });
+  }
+
+  /** Publishes a will. The producer id deduplicates it if a restart triggers it again. */
+  publishWill(message: Message, producer: Producer): Promise<void> {
+    return this.publishOnce(new OutgoingMessage(message, message.publishedAtMs, 'own'), producer, true);
+  }
+
+  /** Publishes a message idempotently: the message shard stores it once, regardless of retries. */
+  publishOnce(message: OutgoingMessage, producer: Producer, isWill = false): Promise<void> {
+    this.#deps.ownership.refresh();
+    return this.#publishAndWait(message, { producer, isWill });
+  }
+
+  #publishAndWait(
+    message: OutgoingMessage,
+    how: { readonly producer?: Producer; readonly isWill?: boolean; readonly charge?: StorageCharge | undefined },
+  ): Promise<void> {
+    const { producer, isWill, charge } = how;
+    return new Promise((resolve, reject) => {
+      const { dispatcher, liveTopics } = this.#deps;
+      const match = dispatcher.match(message.topicName);
+      if (isWill) liveTopics.countUnwatched(message, dispatcher.audience(match));
+      else if (liveTopics.isOn) liveTopics.count(message, dispatcher.audience(match));
+      this.#publish(
+        new PendingPublish(message, { waiter: { resolve, reject }, producerId: producer?.id, charge }),
+        { match, mustFollow: message.qos > 0 || message.publisherId !== '' },
+        producer,
+      );
+    });
+  }
+
+  /**
+   * Redelivers a stored message to the receivers that do not read the log and have not received it yet. Resolves after
+   * delivery, with `some` if a peer was unreachable.
+   */
+  redispatch(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['peersReached']> {
+    return new Promise((settle, reject) => {
+      const resolve = () => settle(publication.peersReached);
+      const publication = new PendingPublish(message, { waiter: { resolve, reject }, producerId: idOfPosition(place) });
+      publication.at = place;
+      const release = () => {
+        const { dispatcher } = this.#deps;
+        // The publisher's pending messages are in its current shard, which may differ from that of the first attempt.
+        const shard = this.#shardOf(dispatcher.audience(dispatcher.match(message.topicName)), message.publisherId);
+        if (this.log.isBusy(shard)) return this.#enqueueAfterPending(shard, publication);
+        this.settlement.begin(publication);
+        this.#release(publication);
+      };
+      if (this.gate.isPaused) this.gate.hold(release);
+      else release();
+    });
+  }
+
+  #publish(publication: PendingPublish, matched: MatchedPublish, producer?: Producer): void {
+    this.settlement.begin(publication); // defers the ack until all waits are registered
+    const isRefused =
+      isRefusedToo(publication) || (publication.message.retain && !this.#retain(publication, this.#deps.retained));
+    const isDelivered = producer !== undefined && this.#deliveredUnstored.has(producer);
+    if (isRefused) publication.charge?.refund('all');
+    else if (!isDelivered) {
+      if (this.gate.isPaused) this.#hold(publication, matched, producer);
+      else this.#storeOrDispatch(publication, matched, producer);
+    }
+    this.settlement.end(publication);
+  }
+
+  #hold(publication: PendingPublish, { match }: MatchedPublish, producer: Producer | undefined): void {
+    const { dispatcher } = this.#deps;
+    const { message, acks, packetId } = publication;
+    message.own();
+    const backlog = this.#backlogOf(dispatcher.audience(match));
+    const bytes = message.heldBytes;
+    backlog.add(bytes);
+    this.settlement.begin(publication);
+    this.gate.hold((error) => {
+      const refusal = error ?? (packetId === 0 ? undefined : acks?.refusal); // see isRefusedToo()
+      this.#deps.ownership.refresh();
+      if (refusal !== undefined) {
+        publication.failure = refusal;
+        publication.charge?.refund('logged');
+      } else
+        this.#storeOrDispatch(publication, { match: dispatcher.match(message.topicName), mustFollow: true }, producer);
+      backlog.remove(bytes);
+      this.settlement.end(publication);
+    });
+  }
+
+  /** Resolves when all current publications are stored or have failed. */
+  settled(): Promise<void> {
+    if (!this.gate.isPaused) return this.log.settled();
+    return new Promise((resolve) => this.gate.hold(() => resolve(this.log.settled())));
+  }
+
+  #storeOrDispatch(publication: PendingPublish, { match, mustFollow }: MatchedPublish, producer?: Producer): void {
+    const { message } = publication;
+    const { dispatcher } = this.#deps;
+    const audience = dispatcher.audience(match);
+    const { peers } = audience;
+    const shard = this.#shardOf(audience, message.publisherId);
+    const isStored = this.#needsStorage(message.qos, audience) || needsDeduplication(publication);
+    if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
+    const waits = isStored || ((mustFollow || this.#undispatched.precede(message)) && this.log.isBusy(shard));
+    if (waits && peers !== undefined) this.#reserveLinks(publication, peers);
+    if (isStored) this.#store(publication, shard, producer);
+    else if (waits)
+      this.#enqueueAfterPending(shard, publication); // preserve the publisher's order
+    else {
+      if (!match.isEmpty || dispatcher.hasListeners()) this.#dispatch(publication, match, 'all');
+      else if (!message.retain && peers === undefined) publication.answer = ReasonCode.noMatchingSubscribers;
+      if (peers !== undefined) this.#sendToBrokers(publication, peers);
+    }
+  }
+
+  /** Applies the backpressure of the peers that get the message after it has waited for storage. */
+  #reserveLinks(publication: PendingPublish, { live }: SubscribedPeers): void {
+    const { message, acks } = publication;
+    if (live.length === 0 || message.qos === 0) return;
+    const bytes = message.heldBytes;
+    publication.reserved = { peers: live, bytes };
+    for (const { backpressure } of live) {
+      backpressure.reserve(bytes);
+      // A large message has passed the backlog already. Its publisher must get PINGRESP while it is stored.
+      if (acks !== undefined && bytes <= LARGE_BYTES) backpressure.holdIfBehind(acks.publisher, 'after storage');
+    }
+  }
+
+  #endStorageWait(publication: PendingPublish): void {
+    const { message, reserved } = publication;
+    this.#undispatched.remove(message);
+    if (reserved === undefined) return;
+    publication.reserved = undefined;
+    for (const { backpressure } of reserved.peers) backpressure.unreserve(reserved.bytes);
+  }
+
+  /** Retains the message. Returns false if the message is rejected because a retained limit is reached. */
+  #retain(publication: PendingPublish, retained: RetainedStore): boolean {
+    const { message } = publication;
+    message.own();
+    message.stamp(retained.timeOfNext(message));
+    if (message.publisherId === '' && message.topicName.startsWith('$SYS/')) {
+      retained.show(message); // a $SYS statistic
+      return true;
+    }
+    const canReject = message.qos > 0 && publication.acks?.version === 5;
+    const deferred = publication.producerId === undefined ? undefined : 'deferred';
+    const isFull = retained.admits(message, canReject ? 'rejectable' : deferred) === 'full'; // admits() counts it
+    if (isFull && canReject) {
+      publication.answer = ReasonCode.quotaExceeded;
+      return false;
+    }
+    const { charge } = publication;
+    const refund = charge && ((error?: unknown) => charge.refund('retained', error));
+    if (isFull) refund?.();
+    if (message.qos === 0 && publication.acks !== undefined) {
+      const written = isFull ? retained.removeOlder(message) : retained.storeLater(message);
+      if (written !== undefined) publication.acks.countRetaining(written);
+      if (refund !== undefined) written?.catch(refund);
+      return true;
+    }
+    const isKept = isFull ? retained.removeOlder(message) : retained.store(message, () => this.onOverdue(publication));
+    if (refund !== undefined) isKept.catch(refund);
+    this.settlement.waitFor(publication, isKept);
+    return true;
+  }
+
+  #store(publication: PendingPublish, shard: number, producer: Producer | undefined): void {
+    const { message, session, packetId } = publication;
+    if (!message.retain) message.stamp(this.#deps.clock.wallTime()); // already stamped if retained
+    this.settlement.begin(publication);
+    // Only a publisher with a persistent session resends the same packet id after a restart.
+    const origin =
+      message.qos === 2 && session?.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
+    const payload = encodeStoredMessage(message, origin);
+    message.ownFrom(payload);
+    this.#undispatched.add(message);
+    if (producer === undefined) this.log.enqueue(shard, { payload }, publication, this.#delayOf(publication));
+    else this.log.enqueueOnce(producer.shard ?? shard, { payload }, { publication, producer });
+  }
+
+  #enqueueAfterPending(shard: number, publication: PendingPublish): void {
+    publication.message.own();
+    this.settlement.begin(publication);
+    this.#undispatched.add(publication.message);
+    this.log.enqueueAfterPending(shard, publication, publication.message.heldBytes);
+    if (publication.packetId !== 0 && this.#delayOf(publication) === 0) this.log.cancelDelay(shard);
+  }
+
+  #delayOf({ acks, message }: PendingPublish): number {
+    if (acks === undefined) return 0;
+    const nowMs = message.publishedAtMs || this.#deps.clock.wallTime(); // an unstored message may have no timestamp
+    return commitDelayOf(acks, nowMs, this.#deps.commitDelayMs);
+  }
+
+  priorityOf(publications: readonly PendingPublish[]): 'reclaim' | undefined {
+    return reservePriorityOf(publications);
+  }
+
+  feedHintsOf(publications: readonly PendingPublish[]): FeedHint[] | undefined {
+    const { cluster } = this.#deps;
+    if (cluster.filterVersions.size === 0) return undefined;
+    const readers = publications.map((one) => cluster.feedReadersOf(one.message.topicName, this.#subscribedPeers(one)));
+    return feedHintsFor(readers, cluster.filterVersions);
+  }
+
+  // Called by the appender when a message is stored.
+
+  onStored(publication: PendingPublish, shard: number, offset: number, dispatch: 'now' | 'later'): void {
+    this.#endStorageWait(publication);
+    assert(publication.at === undefined, 'a message must have only one position');
+    const { message } = publication;
+    const place = { shard, offset };
+    publication.at = needsDeduplication(publication) ? { shard, offset, publishedAtMs: message.publishedAtMs } : place;
+    this.stored++;
+    this.storedBytes += message.payload.length;
+    this.#dispatchLater(publication, dispatch === 'now' ? 'all' : 'direct');
+    if (dispatch === 'now') this.#deps.onDispatched(message, place);
+    this.#sendToBrokers(publication);
+    this.settlement.end(publication);
+  }
+
+  onRepeated(publication: PendingPublish, shard: number, offset: number): void {
+    this.#endStorageWait(publication);
+    assert(publication.producerId !== undefined, 'only an idempotent append can be a duplicate');
+    assert(publication.at === undefined, 'a message must have only one position');
+    publication.at = { shard, offset };
+    // The broker that stored the message may not have delivered it to the sessions that do not read the log. That
+    // broker may have missed the append response, or may have failed first.
+    this.#dispatchLater(publication, 'direct');
+    this.#sendToBrokers(publication);
+    this.settlement.end(publication);
+  }
+
+  /**
+   * Called when all earlier messages have been dispatched. A message that is already stored is delivered only to
+   * sessions that do not read the log.
+   */
+  onReleased(publication: PendingPublish): void {
+    this.#endStorageWait(publication);
+    this.#release(publication);
+  }
+
+  #release(publication: PendingPublish): void {
+    if (!isRefusedToo(publication)) {
+      this.#dispatchLater(publication, publication.at === undefined ? 'all' : 'direct');
+      this.#sendToBrokers(publication);
+    }
+    this.settlement.end(publication);
+  }
+
+  onFailed(publication: PendingPublish, error: unknown): void {
+    this.#endStorageWait(publication);
+    assert(publication.at === undefined, 'a stored message must not fail');
+    publication.failure = error; // takes precedence: it shows if the message may be stored
+    publication.charge?.refund('logged', error);
+    if (publication.packetId !== 0 && publication.acks !== undefined)
+      publication.acks.refusal ??= errorForLaterRecords(error);
+    const code = error instanceof StorageError ? error.code : 'UNKNOWN';
+    this.#failures.count(code, { topic: publication.message.topicName, error: errorMessage(error) });
+    this.settlement.end(publication);
+  }
+
+  /**
+   * Disconnects the publisher of a message whose append has stalled, so that the client resends it. The message can be
+   * neither acknowledged nor rejected, and it blocks all later acknowledgements. A client with a clean session stays
+   * connected if it has QoS 2 messages in flight, because only a persistent session can detect a retransmitted QoS 2
+   * packet.
+   */
+  onOverdue({ acks, packetId, session }: PendingPublish): void {
+    if (acks === undefined || packetId === 0) return;
+    if (session?.lifetime !== 'durable' && acks.length > acks.waitingQoS1) return;
+    acks.disconnect(ReasonCode.implementationSpecificError, 'the storage has not confirmed a message for 30 seconds');
+  }
+
+  /**
+   * Dispatches a message that arrived in an earlier event-loop iteration. `direct` skips the sessions that read the
+   * message from the log.
+   */
+  #dispatchLater(publication: PendingPublish, to: 'all' | 'direct'): void {
+    const { message, acks, at } = publication;
+    const { dispatcher, queueBudget, clock, stats, dispatched } = this.#deps;
+    if (to === 'direct' && at !== undefined) dispatched.recordEnd({ shard: at.shard, offset: at.offset + 1 });
+    if (!checkArrival(message, expiryNow(clock, message), stats)) {
+      if (to === 'all' && at !== undefined) dispatcher.onExpired(message); // during a stalled append
+      return;
+    }
+    this.#dispatch(publication, dispatcher.match(message.topicName), to);
+    if (queueBudget.isTight && acks !== undefined)
+      queueBudget.pauseIfTight(acks.publisher, message, { isStored: at !== undefined });
+  }
+
+  #dispatch(publication: PendingPublish, match: SessionMatch, to: 'all' | 'direct'): void {
+    const { dispatcher } = this.#deps;
+    const { message, at, producerId } = publication;
+    const isRepeated = this.#isRepetition(producerId);
+    if (to === 'all' && !isRepeated) dispatcher.dispatch(message, match, at);
+    else if (to === 'all' && at !== undefined) dispatcher.dispatchBy('log', message, match, { at });
+    else if (to === 'direct' && !isRepeated)
+      dispatcher.dispatchBy('direct', message, match, { at: readAt(publication) });
+  }
+
+  /**
+   * Returns whether the message was already delivered directly. Also records the id, so call it only once per delivery.
+   */
+  #isRepetition(producerId: string | undefined): boolean {
+    return producerId !== undefined && this.#once.remember(producerId) === 'again';
+  }
+
+  /**
+   * Forwards the message to peers whose subscribers do not read it from the log. The acknowledgement waits until those
+   * peers confirm it.
+   */
+  #sendToBrokers(publication: PendingPublish, peers = this.#subscribedPeers(publication)): void {
+    const { message } = publication;
+    if (peers === undefined) return;
+    this.settlement.begin(publication);
+    this.awaitingPeers++;
+    const onSettled = (outcome: FrameOutcome) => {
+      if (outcome === 'unconfirmed') publication.peersReached = 'some';
+      this.awaitingPeers--;
+      assert(this.awaitingPeers >= 0, 'the confirmation count must not be negative');
+      this.settlement.end(publication);
+    };
+    const producerId = publication.producerId ?? repeatableAs(publication);
+    this.forwarded += forwardToPeers(message, peers, onSettled, { at: readAt(publication), producerId });
+    const publisher = publication.acks?.publisher;
+    if (publisher !== undefined)
+      for (const { backpressure } of peers.live) backpressure.holdIfBehind(publisher, 'at once');
+  }
+
+  #subscribedPeers({ message }: PendingPublish): SubscribedPeers | undefined {
+    const { dispatcher } = this.#deps;
+    return dispatcher.audience(dispatcher.match(message.topicName)).peers;
+  }
+
+  // Handlers for messages published on other brokers.
+
+  /**
+   * Delivers a message from a peer to the local subscribers that do not read it from the log. `stored` is valid only
+   * during this event-loop iteration.
+   */
+  onPeerMessage(stored: Buffer, from: PeerMessageOrigin): void {
+    if (this.#isRepetition(from.producerId)) return;
+    const { dispatcher, clock, stats, dispatched, queueBudget } = this.#deps;
+    if (from.at !== undefined) dispatched.recordEnd({ shard: from.at.shard, offset: from.at.offset + 1 });
+    const sent = new StoredMessage(stored);
+    const nowMs = expiryNow(clock, sent);
+    const message = new OutgoingMessage(sent, nowMs, 'chunk');
+    const match = dispatcher.match(message.topicName);
+    if (!checkArrival(message, nowMs, stats)) return;
+    if (message.retain) this.#deps.retained.recordInTransit(message);
+    queueBudget.messageOrigin = 'peer';
+    if (message.qos === 0) dispatcher.dispatch(message, match);
+    else dispatcher.dispatchBy('direct', message, match, from);
+    queueBudget.messageOrigin = 'local';
+    if (queueBudget.isTight)
+      queueBudget.pauseIfTight(from.sender.publishers.of(message.publisherId), message, {
+        isStored: from.at !== undefined,
+      });
+  }
+
+  /** Called when other brokers have extended a shard up to `end` (exclusive). */
+  onGrown(shard: number, end: number): void {
+    if (end > this.#deps.dispatched.endOf(shard)) this.#follower.onGrown({ shard, offset: end });
+  }
+
+  /** Receives the pages of new records that storage sends unasked. */
+  get pages(): Pick<OrderedLogDispatcher, 'onPage' | 'demandOf' | 'filterIdOf'> {
+    return this.#follower;
+  }
+
+  /**
+   * Dispatches a message read from the log. It is either a peer's message, or a local one stored after a peer's.
+   * Returns whether a connected client or a stream consumer may await it.
+   */
+  #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): boolean {
+    const { dispatcher, stats, retained, onDispatched } = this.#deps;
+    const match = dispatcher.match(message.topicName);
+    if (message.retain) retained.recordInTransit(message);
+    if (message.qos > 0 && checkArrival(message, nowMs, stats))
+      dispatcher.dispatchBy('log', message, match, { at: place });
+    else dispatcher.onExpired(message);
+    onDispatched(message, place);
+    if (match.groups.length > 0 || dispatcher.audience(match).kind === 'stream') return true;
+    return match.receivers.some(({ session }) => session.openPort !== undefined);
+  }
+
+  /**
+   * Returns a boundary offset for each message shard. This broker's completed appends are below it, and its pending
+   * appends will be at or above it. The boundary may differ from the dispatched end, because peers append too.
+   */
+  settledEnds(): number[] {
+    const { log } = this;
+    const ends = this.#deps.dispatched.ends();
+    return ends.map((end, shard) => (log.isBusy(shard) ? log.endOf(shard) : Math.max(log.endOf(shard), end)));
+  }
+
+  /** Stops following the log. Messages that were already appended are still settled. */
+  unfollow(): void {
+    this.#follower.close();
+  }
+}
+
+/**
+ * Returns the position at which sessions read the message. A QoS 0 message is always delivered directly, even if a
+ * stream stores it.
+ */
+function readAt({ message, at }: PendingPublish): StoredAt | undefined {
+  return message.qos === 0 ? undefined : at;
+}
+
+/**
+ * Returns the deduplication id of a packet that the client may resend to another broker. That broker would find the
+ * message in the log and forward it again. The id lets its peers drop the duplicate.
+ */
+function repeatableAs({ at, qos, session }: PendingPublish): string | undefined {
+  return at !== undefined && qos === 2 && session?.lifetime === 'durable' ? idOfPosition(at) : undefined;
+}
+
+/**
+ * Returns whether the message must be stored only for deduplication. If retaining fails, the client resends the packet,
+ * and connected subscribers would otherwise receive it twice.
+ */
+function needsDeduplication({ message, session }: PendingPublish): boolean {
+  return message.retain && message.qos === 2 && session?.lifetime === 'durable';
+}
+
+/**
+ * Rejects the message if an earlier message was rejected and the client may not have seen that failure yet. Returns
+ * true in that case. QoS 0 messages are exempt, because they have no delivery guarantee and are not resent.
+ */
+function isRefusedToo(publication: PendingPublish): boolean {
+  const { packetId, acks } = publication;
+  if (packetId === 0 || acks?.refusal === undefined) return false;
+  publication.failure = acks.refusal;
+  return true;
+}
+
+const FAN_OUT_USES = 64;
+
+function connectedReceivers({ receivers }: SessionMatch, audience: Audience): number {
+  if (audience.fanOut?.receivers !== receivers || audience.fanOut.uses-- === 0) {
+    const connected = receivers.reduce((sum, { session }) => sum + (session.link === undefined ? 0 : 1), 0);
+    audience.fanOut = { receivers, connected, uses: FAN_OUT_USES };
+  }
+  return audience.fanOut.connected;
+}
+
+/** No-op callback for QoS 0 messages, which are not acknowledged. */
+const noAck = () => {};
+const UNSTORED = { at: undefined } as const;
+
+/** The state of a QoS 2 packet whose message was not stored. */
+const RECEIVED = { kind: 'received', at: undefined } as const;
+
+/**
+ * Creates the message for a packet. Reads the clock only if the message expires; stored messages are timestamped later.
+ */
+export function messageOf(link: LinkToClient, packet: PublishPacket, clock: Clock): OutgoingMessage {
+  const { topicName, payload, qos, retain, properties } = packet;
+  const seconds = properties?.messageExpiryInterval;
+  const nowMs = seconds === undefined ? 0 : clock.wallTime();
+  const expiresAtMs = seconds === undefined ? undefined : nowMs + seconds * 1000;
+  const { clientId: publisherId } = link.session;
+  const fields = { topicName, payload, qos, retain, properties, publisherId, publishedAtMs: nowMs, expiresAtMs };
+  return new OutgoingMessage(fields, nowMs, 'chunk', packet);
+}

@@ -1,0 +1,20 @@
+// Selects the messages that may use the disk reserve: due delayed messages, and the dead letters of bridges. Each
+// replaces a stored message, which can be deleted only after its replacement is stored. Without the reserve, a disk
+// full of such messages could never be freed.
+
+import { isBridge } from '../../access/bridge-client-id.js';
+import { isOutboundDeadLetter } from '../../protocol/dead-letter-format.js';
+import type { PendingPublish } from './pending-publish.js';
+
+const DELAYED_PRODUCER = /^mqtt\/[^/]+\/delayed\//;
+
+export const delayedProducerId = (tenant: string, key: string): string => `mqtt/${tenant}/delayed/${key}`;
+
+/** Returns the append priority `reclaim`, which may use the disk reserve, if every message replaces a stored one. */
+export const reservePriorityOf = (publications: readonly PendingPublish[]): 'reclaim' | undefined =>
+  publications.every(replacesStored) ? 'reclaim' : undefined;
+
+const replacesStored = ({ producerId, message }: PendingPublish): boolean =>
+  producerId === undefined
+    ? isBridge(message.publisherId) && isOutboundDeadLetter(message.topicName, message.properties?.userProperties ?? [])
+    : DELAYED_PRODUCER.test(producerId);

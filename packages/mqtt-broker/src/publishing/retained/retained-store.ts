@@ -1,0 +1,731 @@
+// Stores retained messages in a compacted shard keyed by topic, and serves lookups from an in-memory trie that mirrors
+// the shard.
+//
+//   mqtt/<tenant>/retained     key: topic name, payload: stored-message.ts; an empty payload is a tombstone
+//
+// Invariants:
+//   - The trie changes only after the append is stored (compacted-shard-cache.ts), so subscribers see only state that
+//     survives a restart. The exception is storeLater(), which changes the trie at once.
+//   - A deferred change is newer than every record and pending write of its topic. It becomes an ordinary write before
+//     any other change of the topic, and when a peer joins, so it never overwrites a later change.
+//   - A subscription made after a publish sees its result. settled() waits for the pending writes; settledSoon() waits
+//     at most one second.
+//   - In a cluster, a subscriber also waits until the peers have stored their pending retained messages and the trie
+//     contains them.
+//   - On a topic whose messages may be retransmitted, timestamps increase strictly, regardless of clock skew. The
+//     timestamps then show which message is newer.
+//   - Messages set with show() are not stored. They are broker statistics, which are meaningless after a restart.
+
+import { assert } from '@robustmq/stdx/assert';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import { rebased } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
+import { type ShardDescription, StorageError } from '@robustmq/storage-adapter';
+import { originOf } from '../../access/bridge-client-id.js';
+import { isAlarm, PRESENCE } from '../../access/reserved-topics.js';
+import type { BarrierOutcome, BarrierResult } from '../../cluster/retained-write-barrier.js';
+import type { BackpressureGate } from '../../limits/backpressure-gate.js';
+import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
+import type { MemoryRequest } from '../../limits/memory-admission.js';
+import type { Message } from '../../protocol/message.js';
+import type { QoS } from '../../protocol/packets.js';
+import { isTight } from '../../protocol/publish-frame.js';
+import {
+  CompactedShardCache,
+  type CompactedShardCacheDeps,
+  type KeyedAppend,
+  type KeyedRecord,
+} from '../../storage/log/compacted-shard-cache.js';
+import { FENCE_RECORD, UNREACHABLE_END } from '../../storage/log/fence-record.js';
+import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
+import type { Uptime } from '../../storage/uptime/uptime.js';
+import { DeferredChanges } from './deferred-changes.js';
+import { deleteOldest } from './evict-oldest-map-entry.js';
+import { ExpirySweep } from './expiry-sweep.js';
+import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js';
+import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
+import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
+import { removalRecord, TombstoneTimestamps, timeOfRemoval } from './tombstone-timestamps.js';
+import { UnappliedPeerRetained } from './unapplied-peer-retained.js';
+
+/** Memory that an unshared topic level uses in the trie, in bytes. */
+const LEVEL_BYTES = 64;
+
+/** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
+const SUBSCRIBERS_WAIT_MS = 1000;
+
+/** Not a valid topic name. */
+const UNUSED_KEY = '#fence';
+
+interface Change {
+  readonly topicName: string;
+  readonly publishedAtMs: number;
+  readonly qos: QoS;
+  /** Undefined removes the topic's message. */
+  readonly retained: Buffer | undefined;
+}
+
+interface StoreCallbacks extends Change {
+  readonly resolve: (done?: Promise<void>) => void;
+  readonly reject: (error: unknown) => void;
+  /** The promise that `resolve` and `reject` settle. */
+  readonly done: Promise<void>;
+  readonly onOverdue: (() => void) | undefined;
+  /** Whether the trie already has the change, so that it is not counted as pending. */
+  readonly isDeferred?: boolean;
+}
+
+/** The pending changes of one topic. */
+interface Changes {
+  count: number;
+  last: StoreCallbacks;
+}
+
+/** While memory is low, the retained message of a known topic may still grow by this much. */
+const UPDATE_GROWTH_BYTES = 256;
+
+export interface RetainedStoreDeps extends CompactedShardCacheDeps {
+  readonly options: {
+    readonly tenant: string;
+    readonly retainedMessagesMax: number;
+    readonly retainedBytesMax: number;
+    readonly retainedAgeSecondsMax: number;
+    readonly presence?: boolean;
+  };
+  readonly limitReporter: LimitViolationReporter;
+  readonly uptime: Pick<Uptime, 'defers'>;
+  /** Returns whether another broker is listed, and so may change a topic. */
+  readonly hasPeers: () => boolean;
+  /** Stops the loading. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Maximum number of topics in #repeats. It is enough for the packets that clients resend after a reconnect. An entry
+ * costs little more than its topic name.
+ */
+const REPEATS_KNOWN = 4096;
+/** A timestamp further in the future than this comes from a faulty clock and is ignored. */
+const AHEAD_MS_MAX = 10_000;
+
+export class RetainedStore {
+  readonly #deps: RetainedStoreDeps;
+  /**
+   * Holds encoded messages (stored-message.ts). They are decoded for each delivery, and the result is not
+   * cached.
+   */
+  readonly #trie = new RetainedTrie<Buffer>();
+  readonly #shard: CompactedShardCache<StoreCallbacks>;
+  readonly #sweep: ExpirySweep;
+  readonly #shown = new Set<string>();
+  readonly #removals = new TombstoneTimestamps();
+  /**
+   * Topics whose latest change, stored or pending, came from a retransmitted packet. The value is the id of the client
+   * that sent it. The oldest entries are evicted.
+   */
+  readonly #repeats = new Map<string, string>();
+  /** Pending writes, by topic. */
+  readonly #changes = new Map<string, Changes>();
+  /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
+  readonly #inTransit: UnappliedPeerRetained;
+  readonly #deferred: DeferredChanges<Change>;
+  readonly #expired: PendingTombstones;
+  /** Resolves when the peers have stored their pending retained messages. */
+  #awaitPeerWrites = (): Promise<BarrierResult> => Promise.resolve('all');
+  #peerBarrier: Promise<BarrierOutcome> | undefined;
+  #bytes = 0;
+  /** The part of `size` and `bytes` that presence entries take. The limits apply to them separately. */
+  readonly #presence = { size: 0, bytes: 0 };
+  #state: 'open' | 'closed' = 'open';
+  #nextCheck: Promise<'known' | 'closed'> | undefined;
+  /** Number of messages that were not retained because of a limit. */
+  refused = 0;
+
+  private constructor(deps: RetainedStoreDeps, place: ShardDescription) {
+    this.#deps = deps;
+    const { storage, clock, logger, losses, newBacklog, onProgress } = deps;
+    this.#shard = new CompactedShardCache({ storage, clock, logger, losses, newBacklog, onProgress }, place, {
+      recordsAre: 'retained messages',
+      unusedKey: UNUSED_KEY,
+      ownRecords: 'whenStored',
+      mirror: {
+        onRecord: (record) => this.#onRecord(record),
+        onPage: () => this.#expired.write(),
+        onStored: ({ topicName, resolve, isDeferred }) => {
+          if (!isDeferred) this.#countOut(topicName);
+          resolve();
+        },
+        onFailed: (store, error) => (store.isDeferred ? store.reject(error) : this.#onFailed(store, error)),
+        onOverdue: ({ onOverdue }) => onOverdue?.(),
+      },
+    });
+    this.#deferred = new DeferredChanges(clock, (change) => {
+      const store = { ...storeCallbacksOf(change, undefined), isDeferred: true };
+      this.#shard.append(recordOf(change), store);
+      return store.done;
+    });
+    const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
+    const expiryOf = (message: StoredMessage) => this.expiryOf(message);
+    this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
+    this.#inTransit = new UnappliedPeerRetained(deps.clock, (topicName) => this.changedAtMs(topicName));
+    this.#expired = new PendingTombstones({
+      clock: deps.clock,
+      mirroredTo: () => this.#shard.mirroredTo,
+      append: (removals) => this.#changeNext(removals.map(changeOfRemoval)),
+    });
+  }
+
+  /** Loads the shard into the trie. Errors: StorageError. */
+  static async open(deps: RetainedStoreDeps): Promise<RetainedStore> {
+    const id = await deps.storage.createShard(`mqtt/${deps.options.tenant}/retained`, { cleanup: 'compact' });
+    const store = new RetainedStore(deps, await deps.storage.describeShard(id));
+    try {
+      await store.#shard.load(deps.signal);
+    } catch (error) {
+      await store.close(); // with a partial trie, the expiry sweep would delete newer messages
+      throw error;
+    }
+    return store;
+  }
+
+  /**
+   * Starts following the changes made by peers. `isStored` resolves when the peers have stored their pending retained
+   * messages.
+   */
+  follow(isStored: () => Promise<BarrierResult> = this.#awaitPeerWrites): void {
+    this.#awaitPeerWrites = isStored;
+    this.#shard.share();
+  }
+
+  /** Stops following the changes made by peers. */
+  unfollow(): void {
+    this.#shard.unshare();
+  }
+
+  /**
+   * Resolves when the trie contains all messages that any broker has retained so far. Calls in the same event-loop
+   * iteration share one request. Errors: StorageError.
+   */
+  #mirrored(): Promise<BarrierOutcome> {
+    if (!this.#shard.isShared) return Promise.resolve('all');
+    this.#peerBarrier ??= new Promise<void>((ask) => this.#deps.clock.setImmediate(ask)).then(() => {
+      this.#peerBarrier = undefined;
+      return this.#mirrorAll();
+    });
+    return this.#peerBarrier;
+  }
+
+  async #mirrorAll(): Promise<BarrierOutcome> {
+    const requestedMs = this.#deps.clock.now();
+    // The log end covers the writes of brokers that have stopped.
+    const [peers] = await Promise.all([this.#awaitPeerWrites(), this.#shard.caughtUp()]);
+    await (typeof peers === 'number' ? this.#shard.reached(peers) : this.#shard.caughtUp());
+    this.#inTransit.forgetBefore(requestedMs);
+    return peers === 'some' ? peers : 'all';
+  }
+
+  get size(): number {
+    return this.#trie.size - this.#shown.size;
+  }
+
+  /** Memory used by all retained messages and their topics, in bytes. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The backlog of pending writes. */
+  get backlog(): BackpressureGate {
+    return this.#shard.backlog;
+  }
+
+  get isPresenceOverLimit(): boolean {
+    const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
+    return this.#presence.size > retainedMessagesMax || this.#presence.bytes > retainedBytesMax;
+  }
+
+  /**
+   * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal
+   * always fits. So does a presence entry, because a failed node's clients are known only by their entries.
+   *
+   * A `rejectable` publish can get a reason code. A `deferred` one is a will or a delayed message.
+   */
+  admits(message: Message, publish?: 'rejectable' | 'deferred'): 'room' | 'full' {
+    const { retainedMessagesMax, retainedBytesMax, presence } = this.#deps.options;
+    if (message.payload.length === 0) return 'room';
+    const isLocal = message.publisherId === '';
+    const isPresence = isLocal && presence === true && message.topicName.startsWith(PRESENCE);
+    const isOwn = publish === 'deferred' || isPresence || (isLocal && isAlarm(message.topicName));
+    const replaced = this.#trie.get(message.topicName);
+    const size = this.size - this.#presence.size;
+    const bytes = this.#bytes - this.#presence.bytes;
+    const full = size >= retainedMessagesMax && replaced === undefined;
+    const freed =
+      replaced === undefined || this.#shown.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
+    const growth = sizeOf(message.topicName, message.payload) - freed;
+    const who = { topic: message.topicName, clientId: message.publisherId };
+    const isUpdate = growth <= 0 || (publish !== 'rejectable' && this.#hasOrAwaits(message.topicName));
+    const request = isUpdate ? 'retained update' : growthRequest(replaced, growth);
+    if (this.#deps.limitReporter.lacksMemory(request, isOwn ? 'broker' : originOf(message.publisherId), who)) {
+      this.refused++;
+      return 'full';
+    }
+    if (isPresence || growth <= 0 || (!full && bytes + growth <= retainedBytesMax)) return 'room';
+    this.#sweep.expedite();
+    this.refused++;
+    this.#deps.limitReporter.report('retained', {
+      topic: message.topicName,
+      clientId: message.publisherId,
+      bytes: message.payload.length,
+      messages: size,
+      messagesMax: retainedMessagesMax,
+      retainedBytes: bytes,
+      bytesMax: retainedBytesMax,
+    });
+    return 'full';
+  }
+
+  /**
+   * Resolves when the message is stored, or when the topic's message is removed if the payload is empty. [MQTT-3.3.1-6]
+   * For `onOverdue`, see ShardAppenderHandler.
+   */
+  store(message: Message, onOverdue?: () => void): Promise<void> {
+    return this.#change(changeOf(message), onOverdue);
+  }
+
+  /** Returns the error with which storage would reject a message now for lack of space. Writes nothing. */
+  async diskFullError(): Promise<StorageError | undefined> {
+    try {
+      await this.#deps.storage.append(this.#shard.id, [{ ...FENCE_RECORD, key: UNUSED_KEY }], {
+        ifEnd: UNREACHABLE_END,
+      });
+    } catch (error) {
+      if (error instanceof StorageError && error.code === 'DISK_FULL') return error;
+    }
+    return undefined;
+  }
+
+  /**
+   * Retains a message now, and stores it within seconds unless it is replaced. If the write cannot be deferred, returns
+   * the result of store().
+   */
+  storeLater(message: Message): Promise<void> | undefined {
+    if (this.#state === 'closed' || this.#deferred.isFull || this.#deps.hasPeers()) return this.store(message);
+    // If a pending QoS 1 or 2 write of the topic fails, #onFailed() needs the outcome of this one.
+    if (this.#changes.get(message.topicName)?.last.qos) return this.store(message);
+    // Subscribers get the topics in order of creation, so a new one must not overtake pending ones.
+    if (this.#changes.size > 0 && this.#trie.get(message.topicName) === undefined) return this.store(message);
+    const { topicName, publishedAtMs, qos, retained } = changeOf(message);
+    this.#repeats.delete(topicName);
+    this.#expired.forget(topicName);
+    if (retained === undefined) this.#removals.record(topicName, publishedAtMs);
+    this.#mirrorStored(topicName, retained);
+    this.#deferred.add({ topicName, publishedAtMs, qos, retained: this.#trie.get(topicName) }); // shares the trie's copy
+    return undefined;
+  }
+
+  onBrokersChanged(): void {
+    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#writeNow(change);
+  }
+
+  /** Turns a deferred change into an ordinary write. It has QoS 0, so a failure is reported to nobody. */
+  #writeNow(change: Change | undefined): void {
+    if (change !== undefined) this.#change(change).catch(() => {});
+  }
+
+  /**
+   * Removes the topic's retained message. Called when a newer message is delivered but cannot be retained. Subscribers
+   * would otherwise mistake the old message for the latest. Resolves when the removal is stored. [MQTT-3.3.1-7] of MQTT
+   * 3.1.1, [MQTT-3.3.1-5] of MQTT 5
+   */
+  removeOlder({ topicName, publishedAtMs, qos }: Pick<Message, 'topicName' | 'publishedAtMs' | 'qos'>): Promise<void> {
+    if (!this.#hasOrAwaits(topicName)) return Promise.resolve();
+    return this.#change({ topicName, publishedAtMs, qos, retained: undefined });
+  }
+
+  #hasOrAwaits(topicName: string): boolean {
+    return this.#trie.get(topicName) !== undefined || this.#changes.has(topicName);
+  }
+
+  /**
+   * Returns the timestamp for a message published now. It is strictly later than the topic's last timestamp if peers
+   * also write retained messages. It is also strictly later if the new or the previous message has QoS 2, and so may be
+   * retransmitted. Otherwise the timestamps may be equal, so that a busy topic does not run ahead of the clock.
+   */
+  timeOfNext({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
+    const nowMs = this.#deps.clock.wallTime();
+    let timeMs = nowMs;
+    const follow = (lastMs: number, lastQoS: QoS) => {
+      if (lastMs > nowMs + AHEAD_MS_MAX) return;
+      const isTold = qos === 2 || lastQoS === 2 || this.#shard.isShared;
+      timeMs = Math.max(timeMs, isTold ? lastMs + 1 : lastMs);
+    };
+    const current = this.get(topicName);
+    if (current !== undefined) follow(current.publishedAtMs, current.qos);
+    else follow(this.#removals.get(topicName) ?? 0, 2);
+    const inTransit = this.#changes.get(topicName)?.last;
+    if (inTransit !== undefined) follow(inTransit.publishedAtMs, inTransit.qos);
+    return timeMs;
+  }
+
+  /** Records that the message came from a retransmitted packet. */
+  recordRepeat({ topicName, publisherId }: Message): void {
+    this.#repeats.set(topicName, publisherId);
+    if (this.#repeats.size > REPEATS_KNOWN) deleteOldest(this.#repeats);
+    assert(this.#repeats.size <= REPEATS_KNOWN, 'tracked retransmissions must stay bounded');
+  }
+
+  /** Returns whether the topic's last change came from a retransmitted packet of this client. */
+  isRepeatOf(topicName: string, clientId: string): boolean {
+    return this.#repeats.get(topicName) === clientId;
+  }
+
+  /**
+   * Retains a message that may be older than the topic's current message. Never overwrites a change made after
+   * `sinceMs`. Errors: StorageError.
+   */
+  async storeOlder(message: Message, sinceMs: number): Promise<void> {
+    const { topicName } = message;
+    for (;;) {
+      await this.#mirrored();
+      if (this.isChangedSince(topicName, sinceMs)) return;
+      this.#writeNow(this.#deferred.take(topicName));
+      if (this.#changes.has(topicName)) {
+        await this.settled(); // check again after the topic's pending writes
+        continue;
+      }
+      const isFull = this.admits(message) === 'full'; // admits() counts it
+      if (isFull && !this.#hasOrAwaits(topicName)) return;
+      const change = isFull ? { ...changeOf(message), retained: undefined } : changeOf(message); // see removeOlder()
+      if ((await this.#changeNext([change])) === 'stored') return;
+    }
+  }
+
+  /** Writes the changes only if the trie contains all changes made by peers. Errors: StorageError. */
+  async #changeNext(changes: readonly Change[]): Promise<'stored' | 'overtaken'> {
+    if (this.#shard.isShared) return await this.#shard.appendNext(changes.map(recordOf));
+    await Promise.all(changes.map((change) => this.#change(change)));
+    return 'stored';
+  }
+
+  /** Retains a message in memory only, until the process exits or show() is called with an empty payload. */
+  show(message: Message): void {
+    const { topicName } = message;
+    if (message.payload.length === 0) {
+      this.#mirror(topicName, undefined);
+      this.#shown.delete(topicName);
+      return;
+    }
+    if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // frees the stored message's quota
+    this.#shown.add(topicName);
+    this.#mirror(topicName, encodeStoredMessage(message));
+    assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
+  }
+
+  /**
+   * Returns when a retained message expires, by its own expiry or by the maximum age. Returns Infinity if it never
+   * expires.
+   */
+  expiryOf(message: StoredMessage): number {
+    const { expiresAtMs = Number.POSITIVE_INFINITY, publishedAtMs } = message;
+    const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
+    const isAgeless = ageMsMax === 0 || this.#shown.has(message.topicName) || isPresence(message);
+    const endMs = isAgeless ? expiresAtMs : Math.min(expiresAtMs, publishedAtMs + ageMsMax);
+    return Number.isFinite(endMs) ? endMs - publishedAtMs + rebased(this.#deps.clock, publishedAtMs) : endMs;
+  }
+
+  onMaxAgeChanged(): void {
+    this.#sweep.expect();
+  }
+
+  /** Removes expired messages, unless they have been replaced. */
+  expire(...expired: readonly StoredMessage[]): void {
+    for (const message of expired) {
+      if (this.#expired.isFull) {
+        this.#sweep.expect(); // the rest stay retained until a later scan
+        break;
+      }
+      const removal = this.#expireOne(message);
+      // Write no tombstone while a change of the topic is pending, because it would also delete the new message.
+      if (removal !== undefined && !this.#changes.has(removal.topicName)) this.#expired.record(removal);
+    }
+    this.#expired.write();
+  }
+
+  #expireOne(message: StoredMessage): ExpiredRemoval | undefined {
+    const { topicName, bytes } = message;
+    if (this.bytesOf(topicName) !== bytes) return undefined;
+    if (this.#deps.uptime.defers(this.expiryOf(message))) {
+      this.#sweep.expect(); // until then, the message is kept but not delivered
+      return undefined;
+    }
+    this.#writeNow(this.#deferred.take(topicName));
+    // Use the expiry time rather than the current time, because a message published in between is newer.
+    const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
+    this.#removals.record(topicName, removedAtMs);
+    this.#mirror(topicName, undefined);
+    this.#shown.delete(topicName);
+    assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
+    return { topicName, removedAtMs };
+  }
+
+  /** Resolves when all earlier calls to store() have completed or failed. */
+  settled(): Promise<void> {
+    return this.#shard.settled();
+  }
+
+  /** Like `settled()`, but returns undefined if no write is pending. */
+  pendingWrites(): Promise<void> | undefined {
+    return this.#shard.isBusy ? this.settled() : undefined;
+  }
+
+  /** The offset after this broker's last write. */
+  get writtenTo(): number {
+    return this.#shard.end;
+  }
+
+  /** Starts the round trip of a later settledSoon(), now or `after` that promise. Returns undefined if it needs none. Never rejects. */
+  beginCatchUp(after?: Promise<unknown>): Promise<BarrierOutcome> | undefined {
+    return this.#shard.isShared
+      ? (after?.then(() => this.#catchUp()) ?? this.#catchUp()).catch(() => 'some')
+      : undefined;
+  }
+
+  async #catchUp(): Promise<BarrierOutcome> {
+    const [outcome] = await Promise.all([this.#mirrored(), this.#changes.size > 0 && this.settled()]);
+    return outcome;
+  }
+
+  /**
+   * Like `settled()`, but waits at most one second, so that subscribers still get the known messages when the disk is
+   * full. Resolves with `some` if messages may be missing. If `begun` has reached all peers, later writes are not awaited.
+   */
+  async settledSoon(begun?: Promise<BarrierOutcome>): Promise<'all' | 'some'> {
+    if (!this.#shard.isShared && this.#changes.size === 0) return 'all';
+    const isKnown = begun?.then((peers) => (peers === 'all' ? peers : this.#catchUp())) ?? this.#catchUp();
+    const outcome = await waitAtMost(this.#deps.clock, SUBSCRIBERS_WAIT_MS, isKnown).catch(() => 'late');
+    return outcome === 'done' ? 'all' : 'some';
+  }
+
+  /** Resolves when the trie contains all messages retained so far. Has no timeout. */
+  allKnown(): Promise<'known' | 'closed'> {
+    this.#nextCheck ??= this.#check();
+    return this.#nextCheck;
+  }
+
+  /**
+   * Waits one second, and then waits until the trie is up to date. All calls of allKnown() during that second share
+   * this check.
+   */
+  async #check(): Promise<'known' | 'closed'> {
+    await pause(this.#deps.clock, SUBSCRIBERS_WAIT_MS);
+    this.#nextCheck = undefined; // later callers need a new check
+    if (this.#state === 'closed') return 'closed';
+    try {
+      await this.settled();
+      await this.#mirrored();
+      return 'known';
+    } catch {
+      return this.allKnown(); // storage is unavailable; its callers log that
+    }
+  }
+
+  /** Writes the deferred changes, stops removing expired messages and retrying appends, and resolves when no write is pending. */
+  close(): Promise<void> {
+    this.#state = 'closed';
+    this.#sweep.close();
+    this.#expired.close();
+    for (const change of this.#deferred.takeAll()) this.#writeNow(change);
+    return this.#shard.stopRetriesAndDrain();
+  }
+
+  /** Returns the encoded retained message of the topic. The buffer identity changes when the message is replaced. */
+  bytesOf(topicName: string): Buffer | undefined {
+    return this.#trie.get(topicName);
+  }
+
+  /** Records that local subscribers have received a message that a peer is retaining. */
+  recordInTransit(message: Message): void {
+    this.#inTransit.record(message);
+  }
+
+  /** Returns whether subscribers may have received a newer message than the one in the trie. */
+  isBeingReplaced(topicName: string): boolean {
+    if (this.#deferred.has(topicName)) return false;
+    return this.#changes.has(topicName) || this.#inTransit.has(topicName);
+  }
+
+  /** Returns who published the newest pending message of the topic, unless a peer may have a newer one. */
+  pendingPublisherOf(topicName: string): string | undefined {
+    const bytes = this.#inTransit.has(topicName) ? undefined : this.#changes.get(topicName)?.last.retained;
+    return bytes && new StoredMessage(bytes).publisherId;
+  }
+
+  /** Returns whether the topic's message was replaced or removed after `timeMs`. */
+  isChangedSince(topicName: string, timeMs: number): boolean {
+    const changedAtMs = this.changedAtMs(topicName);
+    return changedAtMs !== undefined && rebased(this.#deps.clock, changedAtMs) > rebased(this.#deps.clock, timeMs);
+  }
+
+  /** Returns when the topic's message was last set or removed. */
+  changedAtMs(topicName: string): number | undefined {
+    return this.get(topicName)?.publishedAtMs ?? this.#removals.get(topicName);
+  }
+
+  /** Returns the topics whose message was removed recently. Some may have a new message. */
+  removedTopics(): readonly string[] {
+    return this.#removals.topicNames();
+  }
+
+  /** Like `changedAtMs()`, but includes pending writes. */
+  lastChangeMs(topicName: string): number | undefined {
+    if (this.#deferred.has(topicName)) return this.changedAtMs(topicName);
+    return this.#changes.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);
+  }
+
+  /** Returns the retained message of the topic. */
+  get(topicName: string): StoredMessage | undefined {
+    const bytes = this.#trie.get(topicName);
+    return bytes && new StoredMessage(bytes);
+  }
+
+  /** Returns whether any message may match. Also true if a short search is inconclusive or a write is pending. */
+  mayMatch(topicFilter: string): boolean {
+    if (this.backlog.messages > 0) return true;
+    const { values, state } = this.match(topicFilter).next({ valuesMax: 1, visitsMax: 64 });
+    return values.length > 0 || state === 'more';
+  }
+
+  match(topicFilter: string): RetainedMatch<Buffer> {
+    return this.#trie.match(topicFilter);
+  }
+
+  /** Counts the matching topics. An expired message is counted until the sweep removes it. */
+  count(topicFilter: string): Promise<number> {
+    return this.#trie.match(topicFilter).count(this.#deps.clock);
+  }
+
+  /** Returns the messages of the first matching topics, sorted level by level. */
+  first(query: FirstTopicsQuery<Buffer>, timeSlices: SharedTimeSlice): Promise<readonly Buffer[]> {
+    return firstTopics(this.#trie.root, query, timeSlices);
+  }
+
+  /** Resolves when the change is stored, or a later change of the topic has superseded it. */
+  #change(change: Change, onOverdue?: () => void): Promise<void> {
+    const { topicName } = change;
+    this.#writeNow(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
+    const store = storeCallbacksOf(change, onOverdue);
+    this.#repeats.delete(topicName);
+    this.#expired.forget(topicName); // the tombstone would also delete this change
+    const changes = this.#changes.get(topicName);
+    if (changes === undefined) this.#changes.set(topicName, { count: 1, last: store });
+    else {
+      changes.count++;
+      changes.last = store;
+    }
+    this.#shard.append(recordOf(change), store);
+    return store.done;
+  }
+
+  #countOut(topicName: string): void {
+    const changes = this.#changes.get(topicName);
+    assert(changes, 'a topic change must end only once');
+    if (--changes.count === 0) this.#changes.delete(topicName);
+  }
+
+  /**
+   * Handles a failed write. If a later change of the topic is pending, the caller gets the outcome of that later change
+   * instead. Reporting the failure would make the publisher resend its message, which would overwrite the later change.
+   * Also, the write may have succeeded after all: compaction keeps only the last record of each topic, so a stored
+   * write can look like a failed one.
+   */
+  #onFailed(store: StoreCallbacks, error: unknown): void {
+    const { topicName, resolve, reject } = store;
+    const last = this.#changes.get(topicName)?.last;
+    this.#countOut(topicName);
+    if (last === undefined || last === store) reject(error);
+    else resolve(last.done);
+  }
+
+  #onRecord(record: KeyedRecord): void {
+    const { key, payload } = record;
+    if (this.#deferred.has(key)) return;
+    if (!this.#changes.has(key)) this.#repeats.delete(key); // a peer made the change
+    if (payload.length === 0) this.#removals.record(key, timeOfRemoval(record));
+    try {
+      this.#mirrorStored(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
+    } catch (error) {
+      this.#deps.logger.error({ topic: key, error: errorMessage(error) }, 'a retained message cannot be read; skipped');
+    }
+    this.#expired.forget(key);
+    this.#inTransit.onChange(key);
+  }
+
+  /** Applies a stored change, replacing any memory-only message of the topic. */
+  #mirrorStored(topicName: string, retained: Buffer | undefined): void {
+    if (this.#shown.has(topicName)) {
+      this.#mirror(topicName, undefined);
+      this.#shown.delete(topicName); // deleted last, because the message was not counted in #bytes
+    }
+    this.#mirror(topicName, retained);
+  }
+
+  #mirror(topicName: string, given: Buffer | undefined): void {
+    const retained = given && (isTight(given) ? given : ownCopy(given)); // a view would pin its whole buffer
+    const before = retained === undefined ? this.#trie.delete(topicName) : this.#trie.set(topicName, retained);
+    if (this.#shown.has(topicName)) return; // exempt from the limits
+    if (before !== undefined) this.#count(topicName, before, -1);
+    assert(this.#bytes >= 0, 'retained bytes must not be negative');
+    assert(this.#trie.size > 0 || this.#bytes === 0, 'an empty store must have no bytes');
+    if (retained === undefined) return;
+    this.#count(topicName, retained, 1);
+    if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.expect();
+  }
+
+  #count(topicName: string, retained: Buffer, sign: 1 | -1): void {
+    const bytes = sign * sizeOf(topicName, retained);
+    this.#bytes += bytes;
+    if (this.#deps.options.presence !== true || !topicName.startsWith(PRESENCE)) return;
+    this.#presence.size += sign;
+    this.#presence.bytes += bytes;
+  }
+}
+
+/** A client may stay online for longer than the maximum age, and its offline entry has its own expiry. */
+function isPresence(message: StoredMessage): boolean {
+  return message.topicName.startsWith(PRESENCE) && message.publisherId === '';
+}
+
+function changeOf(message: Message): Change {
+  const { topicName, publishedAtMs, qos, payload } = message;
+  return { topicName, publishedAtMs, qos, retained: payload.length === 0 ? undefined : encodeStoredMessage(message) };
+}
+
+function changeOfRemoval({ topicName, removedAtMs }: ExpiredRemoval): Change {
+  return { topicName, publishedAtMs: removedAtMs, qos: 0, retained: undefined };
+}
+
+function recordOf({ topicName, publishedAtMs, retained }: Change): KeyedAppend {
+  return retained === undefined ? removalRecord(topicName, publishedAtMs) : { key: topicName, payload: retained };
+}
+
+function storeCallbacksOf(change: Change, onOverdue: StoreCallbacks['onOverdue']): StoreCallbacks {
+  let settle!: Pick<StoreCallbacks, 'resolve' | 'reject'>; // assigned synchronously below
+  const done = new Promise<void>((resolve, reject) => {
+    settle = { resolve, reject };
+  });
+  return { ...change, ...settle, done, onOverdue };
+}
+
+/** Returns the memory that a retained message and its topic use, in bytes. */
+function sizeOf(topicName: string, bytes: Buffer): number {
+  let size = topicName.length + bytes.length;
+  for (let at = topicName.indexOf('/'); at >= 0; at = topicName.indexOf('/', at + 1)) size += LEVEL_BYTES;
+  return size;
+}
+
+function growthRequest(replaced: Buffer | undefined, growth: number): MemoryRequest {
+  if (replaced === undefined) return 'retained topic';
+  return growth > UPDATE_GROWTH_BYTES ? 'large retained growth' : 'small retained growth';
+}

@@ -1,0 +1,152 @@
+// Orders the retained messages of one session among its other messages.
+//
+//   1. The retained messages of a filter wait for what was queued at their SUBSCRIBE, unless none of that can match the
+//      filter (read-waits.ts). Nothing that happens later on the connection extends this wait (waiting-reads.ts).
+//   2. Later live messages are held until the retained messages are sent, within limits (held-messages.ts). After that,
+//      they pass, and take turns with the retained messages in the send window (sessions/delivery/send-window.ts).
+//   3. Passing must not leave the client with an older value. A live message is therefore preceded by the unsent retained
+//      value of its topic, and a retained value that overtakes an older one is repeated (overtaken-topics.ts).
+//
+// Example: a client subscribes to `state/#` at QoS 1, and its send window is full. `state/door = open` is queued. The
+// retained value is already `closed`, but it was published at QoS 0, which is not queued.
+//
+//   0 s   It subscribes to `state/#` again, and to `config` at QoS 0. No queued message can match `config`, so that
+//         retained message is sent at once. Those of `state/#` wait for `open`.
+//   1 s   `state/lamp = on` is published, and held. If the client catches up now, it gets `open`, `closed` and `on`.
+//   4 s   It has not caught up, so `on` joins its queue. `closed` still waits only for `open`.
+
+import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { QueueEnd } from '../../sessions/delivery/delivery-interfaces.js';
+import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+import { HeldMessages, type HeldMessagesDeps, type Position } from './held-messages.js';
+import type { LiveMessage } from './live-message.js';
+import { OvertakenTopics, type OvertakenTopicsDeps } from './overtaken-topics.js';
+import { readWaits, type Subscribing } from './read-waits.js';
+import { RESENDS_END, type WaitingFor, WaitingReads } from './waiting-reads.js';
+
+/** What is known about a SUBSCRIBE once its retained messages have been looked up. */
+export interface Resolution {
+  /** The subscriptions that have retained messages. */
+  readonly subscriptions: readonly ActiveSubscription[];
+  /** Whether the retained store has every change from before the SUBSCRIBE. */
+  readonly isSettled?: boolean;
+  /** The end offset of each shard at the time of the SUBSCRIBE. Set only if peers append to the log too. */
+  readonly logEnds?: QueueEnd | undefined;
+}
+
+/** Sends retained messages. A "read" sends those of one subscription. */
+export interface RetainedReads {
+  begin(session: Session, subscription: ActiveSubscription): void;
+  /** Returns the subscriptions of the unfinished reads, which continue when they are passed to begin(). */
+  pause(session: Session): ActiveSubscription[];
+  /** Sends the retained message of a live message's topic now, if an unfinished read could send it afterwards. */
+  sendAhead(session: Session, live: OutgoingMessage, waitingFor: WaitingFor): void;
+  skip(session: Session, sent: OutgoingMessage, waitingFor: WaitingFor): void;
+  /** Whether a read can continue. hasReads() also counts those that wait for the retained store. */
+  isReading(session: Session): boolean;
+  hasReads(session: Session): boolean;
+}
+
+export interface SessionOrderDeps extends HeldMessagesDeps, OvertakenTopicsDeps {
+  readonly reader: () => RetainedReads;
+  /** Called when nothing waits any more, so that the session needs no SessionOrder. */
+  readonly onIdle: (session: Session) => void;
+}
+
+export class SessionOrder {
+  readonly #session: Session;
+  readonly #deps: SessionOrderDeps;
+  readonly #reads: WaitingReads;
+  readonly #overtaken: OvertakenTopics;
+  readonly #waitingFor: WaitingFor = (filter) => this.#reads.of(filter);
+  readonly held: HeldMessages;
+
+  constructor(session: Session, deps: SessionOrderDeps) {
+    this.#session = session;
+    this.#deps = deps;
+    this.#reads = new WaitingReads(session.delivery, (subscription) => deps.reader().begin(session, subscription));
+    this.#overtaken = new OvertakenTopics(session, deps);
+    this.held = new HeldMessages(session, deps, {
+      onReached: ({ subscription, wait }, end) => this.#reads.add(subscription, wait === 'queue' ? end : RESENDS_END),
+      hasUnsentRetained: () => this.#hasUnsentRetained,
+      beforeSending: (live) => this.#beforeSending(live),
+      onQueued: (live) => this.#overtaken.watch(live.message),
+      onLimitReached: () => this.advance(),
+    });
+  }
+
+  get #hasUnsentRetained(): boolean {
+    return !this.#reads.isEmpty || this.#deps.reader().isReading(this.#session);
+  }
+
+  /** Holds later live messages until the retained messages are known and sent. The caller must call resolve(). */
+  reserve(subscribing: Subscribing): Position {
+    return this.held.reserve(readWaits(this.#session, subscribing, this.held.messages()));
+  }
+
+  /** If the position has been passed meanwhile, or there is none, the retained messages follow the current queue. */
+  resolve(reserved: Position | undefined, { subscriptions, isSettled, logEnds }: Resolution): void {
+    const kept = reserved && this.held.has(reserved) ? reserved : undefined;
+    const waits = kept?.waits ?? readWaits(this.#session, { subscriptions }, this.held.messages());
+    if (kept !== undefined) this.held.resolve(kept, { isSettled, logEnds });
+    for (const subscription of subscriptions) {
+      const wait = waits.get(subscription.target.filter) ?? 'queue';
+      if (wait === 'none') this.#deps.reader().begin(this.#session, subscription);
+      else this.held.addRead(kept ?? this.held.append(), { subscription, wait });
+    }
+    if (this.#session.openPort?.isLeaving === false) this.advance();
+    else this.onDisconnected();
+  }
+
+  /** Returns false if the caller must deliver the message. */
+  hold(live: LiveMessage): boolean {
+    if (this.held.add(live)) return true;
+    this.#beforeSending(live);
+    return false;
+  }
+
+  /** Keeps an older retained value from being the last one of the message's topic. May be repeated. */
+  #beforeSending(live: LiveMessage): void {
+    const { message } = live;
+    this.#overtaken.beforeSending(live);
+    // If a change is still held, the retained value is the newer one.
+    if (message.retain || this.held.firstChangeOf(message.topicName) === undefined)
+      this.#deps.reader().sendAhead(this.#session, message, this.#waitingFor);
+  }
+
+  /** Sends what may be sent now. */
+  advance(): void {
+    if (this.#session.openPort?.isLeaving !== false) return;
+    this.#overtaken.repeatDue((message) => this.#deps.reader().skip(this.#session, message, this.#waitingFor));
+    this.#reads.beginDue();
+    this.held.advance();
+    this.#reportIfIdle();
+  }
+
+  #reportIfIdle(): void {
+    if (this.held.isEmpty && this.#overtaken.isEmpty && !this.#hasUnsentRetained) this.#deps.onIdle(this.#session);
+  }
+
+  cancelRead(filter: string): void {
+    this.#reads.cancel(filter);
+    this.held.cancelRead(filter);
+  }
+
+  /** Drops the held messages that the client may no longer read. The session itself checks those in the log. */
+  revoke(mayRead: (topicName: string) => boolean): void {
+    if (this.held.isEmpty) return;
+    this.held.revoke(mayRead);
+    this.advance();
+  }
+
+  onDisconnected(): void {
+    this.held.releaseAll();
+    this.#reportIfIdle();
+  }
+
+  /** An older value may have been queued while the client was offline, so its unfinished reads wait again. */
+  onReconnected(): void {
+    const subscriptions = [...this.#deps.reader().pause(this.#session), ...this.#reads.takeAll()];
+    this.resolve(this.reserve({ subscriptions }), { subscriptions });
+  }
+}

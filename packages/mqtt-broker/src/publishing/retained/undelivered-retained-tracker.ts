@@ -1,0 +1,56 @@
+// Tracks the retained messages that are pending for a new subscription of a persistent session.
+//
+//   - From SUBACK until all those messages are sent and acknowledged, the subscription record is marked `owed`. After a
+//     restart, the retained messages of marked subscriptions are sent again. The client has no reason to subscribe
+//     again, so it would otherwise miss the rest. This may cause duplicates.
+//   - The mark is cleared only for subscriptions whose messages were sent, because another SUBSCRIBE may be in
+//     progress.
+
+import type { Logger } from '@robustmq/stdx/logger';
+import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+
+export class UndeliveredRetainedTracker {
+  readonly #logger: Logger;
+  /** Sessions that were loaded from storage and have not connected since. */
+  readonly #restored = new WeakSet<Session>();
+  /** Subscriptions whose retained messages were all sent, but may not all be acknowledged. */
+  readonly #sent = new WeakMap<Session, ActiveSubscription[]>();
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** Called when all retained messages for a subscription were sent. */
+  readonly onComplete = (session: Session, held: ActiveSubscription): void => {
+    if (held.record.retained !== 'owed') return;
+    if (this.#sent.get(session)?.push(held) === undefined) this.#sent.set(session, [held]);
+    this.settle(session);
+  };
+
+  restored(session: Session): void {
+    if (pending(session).length > 0) this.#restored.add(session);
+  }
+
+  /** Called when the client connects. Returns the subscriptions whose retained messages must be resent. */
+  started(session: Session): readonly ActiveSubscription[] {
+    return this.#restored.delete(session) ? pending(session) : [];
+  }
+
+  /**
+   * Clears the mark of completed subscriptions. Called when a retained message is acknowledged or the last one is sent.
+   */
+  settle(session: Session): void {
+    const sent = this.#sent.get(session);
+    const { durable, subscriptions } = session;
+    if (sent === undefined || durable === undefined || durable.hasRetained) return;
+    this.#sent.delete(session);
+    // Skip subscriptions that were removed or replaced.
+    const paid = sent.filter(({ record }) => subscriptions.get(record.topicFilter)?.record === record);
+    for (const { record, target } of paid) session.hold({ record: { ...record, retained: undefined }, target });
+    if (paid.length > 0) void session.writeChanges(this.#logger, 'subscriptions');
+  }
+}
+
+export function pending({ subscriptions }: Session): ActiveSubscription[] {
+  return [...subscriptions.values()].filter(({ record }) => record.retained === 'owed');
+}

@@ -1,0 +1,414 @@
+// Publishes each will once, after its connection is lost and at the latest when the session ends. [MQTT-3.1.2-8]
+//
+// Invariants:
+//   - A will is stored in the session record from CONNECT until it is published, discarded or abandoned. If the broker
+//     stops or crashes first, the will becomes due at the next startup. The session does not end while it holds the
+//     will (session-lifecycle.ts). On a full disk, a clean session's will is only in memory (unstored-wills.ts).
+//   - If the client resumes its session while storage is rejecting the will, the record holds both the old and the new
+//     will. If the client starts a new session instead, the old will is lost when this broker stops.
+//   - Each will has its own producer id, so that persistent sessions do not receive it twice if the broker crashes
+//     right after publishing it. Other subscribers do not survive the crash.
+//   - The producer id includes the session's creation time, because a client's next session can have lower epochs if a
+//     clock moves back. It also includes the will's epoch, so that the session's next will does not fence a pending
+//     one.
+//   - The producer epoch is always 0. A session epoch derives from the wall clock, so it does not fit in the 32 bits
+//     that a journal node of version 0.1.0 accepts.
+//   - The publish permission is rechecked when the will is due, because it may have been revoked since CONNECT.
+//   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
+//   - A will precedes the messages that its client publishes on the same topic after reconnecting. A reconnect starts
+//     the will's next attempt at once. If that fails, see onPublish() and onMoved().
+//   - A will that had to wait, for storage, its adoption or a busy broker, does not overwrite a newer retained message.
+
+import { assert } from '@robustmq/stdx/assert';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import { rebased, type Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Producer } from '@robustmq/storage-adapter';
+import type { ClientIdentity } from '../../access/authorizer.js';
+import { isBridge } from '../../access/bridge-client-id.js';
+import { narrowLogin } from '../../access/login-permissions.js';
+import type { CurrentPermissions } from '../../access/policy-permissions.js';
+import { isLate, READING_MS } from '../../limits/process-pause-detection.js';
+import type { QuotaTable } from '../../limits/quota-table.js';
+import type { Message } from '../../protocol/message.js';
+import type { Will } from '../../protocol/packets.js';
+import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
+import type { Session } from '../../sessions/state/session.js';
+import type { WillRecord } from '../../sessions/state/session-record.js';
+import { type AttemptDeps, findEarlierAttempt } from '../../storage/log/find-earlier-attempt.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import { storedBytes } from '../publish/storage-quota.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+
+export interface WillPublisherDeps extends AttemptDeps {
+  readonly logger: Logger;
+  readonly tenant: string;
+  readonly publishPath: PublishPath;
+  readonly retained: RetainedStore;
+  readonly permissions: CurrentPermissions;
+  readonly stats: DeliveryStats;
+  readonly quotas?: Pick<QuotaTable, 'chargeWill'> | undefined;
+  /** Called when an attempt starts. `stored` settles when it completes. */
+  readonly onSent?: (clientId: string, stored: Promise<void>) => void;
+}
+
+/** A will that storage rejects is retried for a minute. After a longer outage it is no longer useful. */
+const RETRY_MS = 5000;
+const RETRIES_MAX = 12;
+/**
+ * The maximum number of unpublished wills stored for a client that keeps reconnecting during a storage outage. The
+ * oldest is evicted first.
+ */
+const LATE_WILLS_MAX = 8;
+
+/**
+ * Long enough for a disk write. An append that takes longer may take arbitrarily long, and so may a will that is queued
+ * behind it.
+ */
+const BLOCKING_MS_MAX = 250;
+assert(BLOCKING_MS_MAX < RETRY_MS, 'a retried will must not block its client');
+
+/**
+ * `gone`: published, abandoned, or there was no will. `waits`: not appended yet, so the session still holds the will.
+ */
+export type WillOutcome = 'gone' | 'waits';
+
+interface DueWill {
+  readonly session: Session;
+  readonly record: WillRecord;
+  readonly producer: Producer;
+  /** When the will became due; 0 if unknown. */
+  readonly sinceMs: number;
+  /** Until this time, an attempt that a reconnect triggers does not count as a retry. */
+  readonly retryUntilMs: number;
+  /** Called when a will in the `waits` state is finally published or abandoned. */
+  readonly onDone: () => void;
+  /** Whether the client has reconnected, so that an attempt must not wait for the retained messages of peers. */
+  isUrgent?: boolean;
+  /** Whether a further append could be ordered after a newer message of the client. */
+  isSuperseded?: boolean;
+  /** Ends the current wait. */
+  wake?: (() => void) | undefined;
+}
+
+export class WillPublisher {
+  readonly #deps: WillPublisherDeps;
+  readonly #refusals: RateLimitedLog;
+  readonly #retries = new Set<Timer>();
+  /** The state of each due will. Ensures that a will is sent once, however often its session disconnects or ends. */
+  readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
+  /** The wills that were set on this broker, and have neither waited nor had an attempt. */
+  readonly #untried = new WeakSet<WillRecord>();
+  /** When each adopted or postponed will would have been due, had it not waited. */
+  readonly #originalDueMs = new WeakMap<WillRecord, number>();
+  /** The wills in the `waits` state by client id, oldest first. They can outlive their sessions. */
+  readonly #due = new Map<string, Set<DueWill>>();
+  #state: 'open' | 'closed' = 'open';
+
+  constructor(deps: WillPublisherDeps) {
+    this.#deps = deps;
+    this.#refusals = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+  }
+
+  /**
+   * Publishes the will of a lost connection, immediately or after its delay [MQTT-3.1.3-9]. `elapsedMs` of the delay
+   * have already passed. If the will is due now, resolves after the first attempt. `onDone` is called if the will
+   * completes later.
+   */
+  async connectionLost(session: Session, elapsedMs: number, onDone: () => void): Promise<void> {
+    const delayMs = delayMsOf(session);
+    if (delayMs <= Math.max(0, elapsedMs)) {
+      await this.publish(session, onDone);
+      return;
+    }
+    if (session.will === undefined || this.#state === 'closed') return;
+    assert(session.willTimer === undefined, 'a will must have only one delay timer');
+    const { clock } = this.#deps;
+    const dueMs = clock.now() + delayMs - elapsedMs;
+    const publish = () => {
+      session.willTimer = undefined;
+      void notifyWhenDone(this.publish(session, onDone), onDone);
+    };
+    session.willTimer = clock.setTimer(dueMs - clock.now(), () => {
+      if (isLate(clock, dueMs)) session.willTimer = clock.setTimer(READING_MS, publish);
+      else publish();
+    });
+  }
+
+  /**
+   * Records when the will of an adopted session is due. The disconnect time may be later than `adoptionBeganMs`, but a
+   * will without a delay does not wait for it.
+   */
+  onAdopted(session: Session, offlineSinceMs: number, adoptionBeganMs: number): void {
+    if (session.will === undefined) return;
+    const delayMs = delayMsOf(session);
+    this.#originalDueMs.set(
+      session.will,
+      delayMs > 0 ? offlineSinceMs + delayMs : Math.min(offlineSinceMs, adoptionBeganMs),
+    );
+  }
+
+  /** Records that a connection was lost `agoMs` before the broker had time for its will. */
+  onPostponed(session: Session, agoMs: number): void {
+    if (session.will === undefined || !this.#untried.delete(session.will)) return;
+    this.#originalDueMs.set(session.will, Math.floor(this.#deps.clock.wallTime() - agoMs) + delayMsOf(session));
+  }
+
+  /** Cancels the will delay timer, because the client has reconnected or sent DISCONNECT. */
+  cancelDelay(session: Session): void {
+    session.willTimer?.cancel();
+    session.willTimer = undefined;
+  }
+
+  /** Stops retrying. From now on a due will gets one attempt, and the next startup publishes the rest. */
+  close(): void {
+    this.#state = 'closed';
+    for (const timer of this.#retries) timer.cancel();
+    this.#retries.clear();
+  }
+
+  discard(session: Session): void {
+    this.cancelDelay(session);
+    session.will = undefined;
+  }
+
+  /** Sets the will of a new connection. The previous will moves to `lateWills` if it is due but not appended yet. */
+  replace(session: Session, next: WillRecord | undefined, client?: ClientIdentity): void {
+    const last = session.will;
+    assert(!last || !next || next.epoch > last.epoch, 'will epochs must increase');
+    const login =
+      next && client && (this.#deps.permissions.provisional?.loginToStore(client) ?? client.loginPermissions);
+    const loginPermissions = next && narrowLogin(login, 'publish', [next.will.topicName]);
+    session.will = next && { ...next, will: ownWill(next.will), ...(loginPermissions && { loginPermissions }) };
+    if (session.will !== undefined) this.#untried.add(session.will);
+    if (last === undefined || this.#outcomes.get(last) !== 'waits') return;
+    const late = [...(session.lateWills ?? []), last];
+    session.lateWills = late.slice(-LATE_WILLS_MAX);
+    const { clientId } = session;
+    if (late.length > LATE_WILLS_MAX)
+      this.#deps.logger.warn(
+        { clientId, wills: late.length, bound: LATE_WILLS_MAX },
+        'storage rejects wills: the oldest will of this client is lost if this broker stops',
+      );
+  }
+
+  /** Sends the due wills of a reconnecting client now, so that they precede its next messages. */
+  expedite(clientId: string): void {
+    for (const due of this.#due.get(clientId) ?? []) {
+      due.isUrgent = true;
+      due.wake?.();
+    }
+  }
+
+  /** Gives up a client's due wills on a topic to which it publishes. Returns whether there are any. */
+  onPublish(clientId: string, topicName: string): boolean {
+    return this.#due.size > 0 && this.#supersede(clientId, ({ record }) => record.will.topicName === topicName);
+  }
+
+  /**
+   * Gives up the wills that a peer has received with `session`, and the client's retained ones: this broker does not see
+   * what the client publishes there.
+   */
+  onMoved(clientId: string, session?: Session): void {
+    this.#supersede(clientId, (due) => due.session === session || due.record.will.retain);
+  }
+
+  /** Gives up the due wills of a client that has reconnected while nothing can be stored. */
+  supersedeAll(clientId: string): void {
+    this.#supersede(clientId, () => true);
+  }
+
+  /** An append in progress still completes. */
+  #supersede(clientId: string, matches: (due: DueWill) => boolean): boolean {
+    let isFound = false;
+    for (const due of this.#due.get(clientId) ?? []) {
+      if (!matches(due)) continue;
+      due.isSuperseded = true;
+      isFound = true;
+      due.wake?.();
+    }
+    return isFound;
+  }
+
+  /** Moves a will that is due but not appended yet to `lateWills`, before the session migrates to another broker. */
+  persistDue(session: Session): void {
+    if (session.will !== undefined && this.#outcomes.get(session.will) === 'waits') this.replace(session, undefined);
+  }
+
+  /** Publishes the wills that a peer or a previous broker instance could not publish. `onDone` is called for each. */
+  resumeLate(session: Session, onDone: () => void): void {
+    for (const record of session.lateWills ?? []) {
+      assert(record !== session.will, 'a late will must be from an earlier connection');
+      if (!this.#outcomes.has(record))
+        void notifyWhenDone(this.#begin({ session, record, sinceMs: 0, onDone }), onDone);
+    }
+  }
+
+  /**
+   * Publishes the session's will, if any. After a result of `waits`, attempts continue and `onDone` is called when they
+   * end.
+   */
+  async publish(session: Session, onDone: () => void): Promise<WillOutcome> {
+    this.cancelDelay(session);
+    const record = session.will;
+    if (record === undefined) return 'gone';
+    const outcome = this.#outcomes.get(record);
+    if (outcome === 'gone') session.will = undefined; // completed during a CONNECT that was then refused
+    return outcome ?? (await this.#begin({ session, record, sinceMs: this.#deps.clock.wallTime(), onDone }));
+  }
+
+  async #begin(given: Omit<DueWill, 'producer' | 'retryUntilMs'>): Promise<WillOutcome> {
+    const { session, record } = given;
+    assert(!this.#outcomes.has(record), 'a will must become due only once');
+    this.#outcomes.set(record, 'waits');
+    const { clientId, born } = session;
+    // The producer id is unique to this will and the same for all attempts.
+    const id = `mqtt/${this.#deps.tenant}/will/${clientId}/${born}/${record.epoch}`;
+    const retryUntilMs = this.#deps.clock.now() + RETRIES_MAX * RETRY_MS;
+    const due = { ...given, retryUntilMs, producer: { id, epoch: 0, sequence: 0 } };
+    this.#due.set(clientId, (this.#due.get(clientId) ?? new Set<DueWill>()).add(due));
+    return this.#mayPublish(due) ? await this.#sendWithTimeout(due) : this.#settle(due);
+  }
+
+  /** Resolves after the first attempt or after BLOCKING_MS_MAX, so that a will cannot block a reconnect. */
+  #sendWithTimeout(due: DueWill): Promise<WillOutcome> {
+    const attempt = this.#send(due, RETRIES_MAX);
+    return new Promise((resolve) => {
+      const timer = this.#deps.clock.setTimer(BLOCKING_MS_MAX, () => {
+        resolve('waits');
+        void notifyWhenDone(attempt, due.onDone);
+      });
+      void attempt.then((outcome) => {
+        timer.cancel();
+        resolve(outcome);
+      });
+    });
+  }
+
+  /** Rechecks the publish permission, which may have been revoked since CONNECT. */
+  #mayPublish({ session: { clientId }, record: { will, username, loginPermissions } }: DueWill): boolean {
+    if (this.#deps.permissions.mayPublish({ clientId, username, loginPermissions, due: 'will' }, will) === 'allow')
+      return true;
+    this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
+    const fields = { clientId, username, topic: will.topicName };
+    this.#refusals.log(fields, 'a will is not published: its client no longer has permission');
+    return false;
+  }
+
+  async #send(due: DueWill, retries: number): Promise<WillOutcome> {
+    const { clientId } = due.session;
+    const { will } = due.record;
+    const { logger } = this.#deps;
+    try {
+      const stored = this.#append(due);
+      this.#deps.onSent?.(clientId, stored);
+      await stored;
+    } catch (error) {
+      const fields = { clientId, topic: will.topicName, retries, error: errorMessage(error) };
+      if (retries > 0 && !due.isSuperseded) {
+        logger.warn(fields, 'a will could not be published; retrying');
+        this.#sendLater(due, retries - 1);
+        return 'waits';
+      }
+      logger.error(fields, 'a will could not be published and is discarded');
+    }
+    return this.#settle(due);
+  }
+
+  async #append(due: DueWill): Promise<void> {
+    const { retained, clock, shards } = this.#deps;
+    const { topicName, retain } = due.record.will;
+    // A will that has not waited is the newest message of its topic, whatever the clock says.
+    if (this.#untried.delete(due.record)) return await this.#publishAndCharge(due, this.#messageOf(due));
+    await shards.bridgesMoved;
+    await findEarlierAttempt({ topicName, publisherId: due.session.clientId }, due.producer, this.#deps);
+    const earliestMs = Math.min(due.sinceMs, this.#originalDueMs.get(due.record) ?? due.sinceMs);
+    const mayBeStale = retain && clock.wallTime() > earliestMs;
+    // Clients of other brokers may have retained a message on the topic since the will became due.
+    if (mayBeStale && !due.isUrgent)
+      await new Promise<unknown>((resolve) => {
+        due.wake = () => resolve(undefined);
+        void retained.settledSoon().then(resolve);
+      });
+    if (due.isSuperseded) {
+      const fields = { clientId: due.session.clientId, topic: topicName };
+      return this.#refusals.log(fields, 'an overdue will is not published by this node: its client has reconnected');
+    }
+    const changedMs = mayBeStale ? retained.lastChangeMs(topicName) : undefined;
+    const sinceMs = mayBeStale && this.#isRetainedByOther(due) ? earliestMs : due.sinceMs;
+    const isStale = changedMs !== undefined && rebased(clock, changedMs) > rebased(clock, sinceMs);
+    await this.#publishAndCharge(due, { ...this.#messageOf(due), retain: retain && !isStale });
+  }
+
+  async #publishAndCharge({ session: { clientId }, record, producer }: DueWill, message: Message): Promise<void> {
+    const { publishPath, quotas } = this.#deps;
+    const { username, loginPermissions } = record;
+    const records = quotas === undefined || isBridge(clientId) ? undefined : publishPath.chargedRecords(message);
+    await publishPath.publishWill(message, producer);
+    if (records) quotas?.chargeWill({ clientId, username, loginPermissions }, storedBytes(clientId, message, records));
+  }
+
+  /** The client's own message precedes its will, even if it has expired since or its broker's clock was ahead. */
+  #isRetainedByOther({ session: { clientId }, record: { will } }: DueWill): boolean {
+    const { retained } = this.#deps;
+    if (retained.pendingPublisherOf(will.topicName) === clientId) return false;
+    const publisherId = retained.get(will.topicName)?.publisherId ?? clientId;
+    return publisherId !== clientId || retained.isBeingReplaced(will.topicName);
+  }
+
+  /** Schedules a retry. Storage deduplicates the attempts. */
+  #sendLater(due: DueWill, retries: number): void {
+    assert(retries >= 0 && retries < RETRIES_MAX, 'will retries must stay bounded');
+    if (this.#state === 'closed') return;
+    const retry = (left: number) => {
+      timer.cancel();
+      if (this.#retries.delete(timer)) void notifyWhenDone(this.#send(due, left), due.onDone);
+    };
+    const timer = this.#deps.clock.setTimer(RETRY_MS, () => retry(retries));
+    this.#retries.add(timer);
+    due.isUrgent = false;
+    // Reconnects must neither use up the retries early nor extend them forever.
+    due.wake = () => retry(this.#deps.clock.now() < due.retryUntilMs ? retries + 1 : retries);
+  }
+
+  #settle(due: DueWill): WillOutcome {
+    const { session, record } = due;
+    const ofClient = this.#due.get(session.clientId);
+    if (ofClient?.delete(due) && ofClient.size === 0) this.#due.delete(session.clientId);
+    assert(this.#outcomes.get(record) === 'waits', 'a will must end only once');
+    this.#outcomes.set(record, 'gone');
+    if (session.will === record) session.will = undefined; // a later connection may have set a new will
+    const late = session.lateWills?.filter((one) => one !== record);
+    session.lateWills = late?.length === 0 ? undefined : late;
+    return 'gone';
+  }
+
+  #messageOf({ session: { clientId: publisherId }, record: { will } }: DueWill): Message {
+    const { topicName, payload, qos, retain, properties: given } = will;
+    const nowMs = this.#deps.clock.wallTime();
+    const { messageExpiryInterval, willDelayInterval: _, ...properties } = given ?? {};
+    const expiresAtMs = messageExpiryInterval === undefined ? undefined : nowMs + messageExpiryInterval * 1000;
+    return { topicName, payload, qos, retain, properties, publisherId, publishedAtMs: nowMs, expiresAtMs };
+  }
+}
+
+function delayMsOf({ will, expirySeconds }: Session): number {
+  return Math.min(will?.will.properties?.willDelayInterval ?? 0, expirySeconds) * 1000;
+}
+
+/** Copies a will's buffers. They are views of the socket's read buffer and would otherwise keep all of it in memory. */
+function ownWill(will: Will): Will {
+  const { payload, properties } = will;
+  const correlationData = properties?.correlationData && ownCopy(properties.correlationData);
+  return {
+    ...will,
+    payload: ownCopy(payload),
+    properties: correlationData === undefined ? properties : { ...properties, correlationData },
+  };
+}
+
+async function notifyWhenDone(attempt: Promise<WillOutcome>, onDone: () => void): Promise<void> {
+  if ((await attempt) === 'gone') onDone();
+}

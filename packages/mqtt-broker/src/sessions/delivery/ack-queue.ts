@@ -1,0 +1,193 @@
+// Sends acknowledgements in the order in which the PUBLISH packets arrived. [MQTT-4.6.0-2] [MQTT-4.6.0-3]
+//
+// Most acks are written immediately. If an ack must wait for storage, all later acks are queued after it.
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { PausablePublisher } from '../../limits/backpressure-gate.js';
+import { ackFirstByte, encodeAck } from '../../protocol/encode.js';
+import { PacketType } from '../../protocol/packets.js';
+import { ReasonCode } from '../../protocol/reason-codes.js';
+import { reasonText } from '../../protocol/reason-text.js';
+import type { DeliveryLink } from './delivery-interfaces.js';
+import type { OrderedAcks, PendingAck } from './pending-ack.js';
+import type { CloseCause } from './session-connection-interface.js';
+
+const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
+const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
+/** Short, because a publisher that stays at its limit has no message stored meanwhile. */
+const WITHHELD_MS_MAX = 5_000;
+
+/** The ordered acknowledgements of one connection. */
+export class AckQueue implements OrderedAcks {
+  readonly #link: DeliveryLink & PausablePublisher;
+  #waiting: PendingAck[] | undefined;
+  #head = 0;
+  /** Number of queued QoS 1 acks. */
+  waitingQoS1 = 0;
+  /** Number of QoS 0 messages queued after other messages. They get no ack, but must not be overtaken. */
+  waitingQoS0 = 0;
+  /** Number of QoS 0 messages whose write to the retained shard is pending. They delay no other message. */
+  retainingQoS0 = 0;
+  /** The wall-clock time at which a message of this connection was last appended. */
+  lastAppendMs = 0;
+  /**
+   * The error with which storage rejected a queued packet. The client may resend that packet, so the packets after it
+   * must not be stored before the resend.
+   */
+  refusal: unknown;
+  /** A failed ack that waits for the client's throttled input. */
+  declare private withheld?: PendingAck | undefined;
+  /** Called when the last queued ack has been written. `hasRefused`: storage rejected one of the packets. */
+  declare onEmpty?: (hasRefused: boolean) => void;
+
+  constructor(link: DeliveryLink & PausablePublisher) {
+    this.#link = link;
+  }
+
+  get version(): 3 | 4 | 5 {
+    return this.#link.port.version;
+  }
+
+  get publisher(): PausablePublisher {
+    return this.#link;
+  }
+
+  /** Number of queued acks. */
+  get length(): number {
+    return this.#waiting === undefined ? 0 : this.#waiting.length - this.#head;
+  }
+
+  /** True if neither an ack nor a QoS 0 message is queued. */
+  get isClear(): boolean {
+    return this.#waiting === undefined && this.waitingQoS0 === 0;
+  }
+
+  /** Counts a write in `retainingQoS0` until it succeeds or fails. */
+  countRetaining(written: Promise<void>): void {
+    this.retainingQoS0++;
+    const onSettled = () => this.retainingQoS0--;
+    written.then(onSettled, onSettled);
+  }
+
+  /**
+   * Sends the ack, or queues it after the pending acks. An MQTT 3 client treats every ack as success. So use a failure
+   * code only for an unauthorized publish, which the client must not retry. [MQTT311-3.3.5-2] Only MQTT 5 clients get
+   * `text`.
+   */
+  acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode, text?: string): void {
+    assert(packetId !== 0, 'an acknowledged packet must have an id');
+    if (this.#waiting === undefined) this.#write(packetId, qos, reason, text);
+    else if (text === undefined || this.version !== 5) this.push({ packetId, qos, answer: reason, acks: this });
+    else this.push({ packetId, qos, answer: reason, acks: this, refusal: text });
+  }
+
+  /**
+   * Rejects a packet that was not stored. MQTT 3 has no negative ack, so the client is disconnected and resends the
+   * packet.
+   */
+  refuse(
+    { packetId, qos }: { readonly packetId: number; readonly qos: 1 | 2 },
+    reason: ReasonCode,
+    text?: string,
+    cause: CloseCause = 'broker',
+  ): void {
+    if (this.version === 5) this.acknowledge(packetId, qos, reason, text);
+    else this.#link.port.disconnect(reason, cause, text);
+  }
+
+  /**
+   * Like refuse(), but an MQTT 3 client first gets the acks of its earlier packets. It would otherwise resend those
+   * after every refusal, and never get further. The caller must refuse the later packets that need storage.
+   */
+  refuseInOrder({ packetId, qos }: Pick<PendingAck, 'packetId' | 'qos'>, reason: ReasonCode, text: string): void {
+    this.push({ packetId, qos, answer: reason, acks: this, refusal: text });
+    this.release();
+  }
+
+  /** Rejects a packet whose ack is already queued. */
+  fail(ack: PendingAck, reason: ReasonCode, text?: string): void {
+    assert(ack.acks === this, 'a failed ack must belong to this queue');
+    ack.answer = reason;
+    ack.refusal = text;
+    if (this.version !== 5) {
+      this.disconnect(reason, text);
+      return;
+    }
+    if (this.refusal !== undefined && this.withheld === undefined) this.#withholdIfThrottled(ack, reason);
+    this.release();
+  }
+
+  /** Throttled packets were sent before the client could see the refusal, so it must last until they are read. */
+  #withholdIfThrottled(ack: PendingAck, reason: ReasonCode): void {
+    const isThrottled = this.#link.port.awaitThrottledInput?.(WITHHELD_MS_MAX, (outcome) => {
+      if (outcome === 'timeout') return this.disconnect(reason, ack.refusal);
+      this.withheld = undefined;
+      this.release();
+    });
+    if (isThrottled === true) this.withheld = ack;
+  }
+
+  push(ack: PendingAck): void {
+    assert(ack.acks === this, 'the ack must belong to this queue');
+    assert(ack.packetId !== 0, 'a QoS 0 message must not be queued for an ack');
+    if (this.#waiting === undefined) this.#waiting = [ack];
+    else this.#waiting.push(ack);
+    if (ack.qos === 1) this.waitingQoS1++;
+  }
+
+  /** Disconnects without sending the queued acks, so that the client resends those packets. */
+  disconnect(reason: ReasonCode, text?: string): void {
+    this.#link.port.disconnect(reason, 'broker', text);
+  }
+
+  /** Takes over a pending ack from the queue of an earlier connection. */
+  adopt(ack: PendingAck): void {
+    assert(ack.acks !== this, 'an adopted ack must come from another connection');
+    assert(ack.answer === undefined, 'an adopted ack must be unresolved');
+    ack.acks = this;
+    this.push(ack);
+  }
+
+  release(): void {
+    const waiting = this.#waiting;
+    if (waiting === undefined) return;
+    while (this.#head < waiting.length) {
+      const next = at(waiting, this.#head);
+      if (next.answer === undefined || next === this.withheld) break;
+      const text = next.answer === ReasonCode.success ? undefined : next.refusal;
+      if (text !== undefined && this.version !== 5) {
+        this.disconnect(next.answer, text);
+        return;
+      }
+      this.#head++;
+      if (next.qos === 1) this.waitingQoS1--;
+      assert(this.waitingQoS1 >= 0, 'the pending ack count must not be negative');
+      this.#write(next.packetId, next.qos, next.answer, text);
+    }
+    if (this.#head === waiting.length) {
+      assert(this.waitingQoS1 === 0, 'an empty queue must have no pending acks');
+      this.#waiting = undefined;
+      this.#head = 0;
+      const hasRefused = this.refusal !== undefined;
+      this.refusal = undefined;
+      this.onEmpty?.(hasRefused);
+    } else if (this.#head > 1024) {
+      this.#waiting = waiting.slice(this.#head);
+      this.#head = 0;
+    }
+  }
+
+  #write(packetId: number, qos: 1 | 2, reasonCode: ReasonCode, text?: string): void {
+    const { port, profile } = this.#link;
+    if (reasonCode === ReasonCode.success || port.version !== 5) {
+      port.writeBuffer.writeAck(qos === 1 ? PUBACK_FIRST_BYTE : PUBREC_FIRST_BYTE, packetId);
+      return;
+    }
+    const reasonString = text ?? reasonText(reasonCode);
+    const properties = reasonString === undefined ? undefined : { reasonString };
+    const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
+    const bytes = encodeAck(type, { packetId, reasonCode, properties }, profile);
+    if (bytes) port.writeBuffer.write(bytes);
+  }
+}

@@ -1,0 +1,564 @@
+// Tracks the in-flight messages of a persistent session and their handshake stages.
+//
+// Invariants:
+//   - At QoS 2 the packet id is written to the session log before PUBLISH is sent, and PUBREC is logged before PUBREL
+//     is sent. After a restart the broker therefore resends with the same packet id, and never resends a released
+//     message. If a message cannot be resent, the broker sends PUBREL for it. Otherwise the client would treat the next
+//     message with that id as a duplicate [MQTT-4.3.3-10].
+//   - Messages are sent in log order, even while one of them waits for the session log (publish-path.ts). QoS 0
+//     messages are queued after the waiting messages, so that an older value never arrives after a newer one.
+//   - If a session log write fails, the connection is closed and the write is retried on the next connection.
+//   - A stored QoS 2 message of a share group or replay belongs to the session once it is logged. It stays with this
+//     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it. If the client rejects it, it
+//     stays in flight until its dead letter is stored.
+
+import { assert } from '@robustmq/stdx/assert';
+import { ChurnMap } from '@robustmq/stdx/churn-map';
+import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { PublishFrame } from '../../protocol/publish-frame.js';
+import type { StoredAt } from '../../storage/log/message-position.js';
+import { OffsetSets } from '../../storage/log/offset-sets.js';
+import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
+import type { Assignment, AssignmentOwner, Monitoring, Rejection, SubscriptionGrant } from './delivery-interfaces.js';
+import { PacketIdAllocator } from './packet-id-allocator.js';
+import { PacketIdState, type PacketIds } from './packet-id-table.js';
+import {
+  type DeliverySource,
+  fromLoggedPosition,
+  type LoggedPosition,
+  NO_POSITION,
+  toLoggedPosition,
+} from './qos2-log-position-codec.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+import type { ReplayProgress, SavedDelivery, SavedInflight } from './saved-inflight.js';
+
+export type OutboundStep = 'sent' | 'replayed' | 'received' | 'completed' | 'replaysChanged';
+
+/** Callbacks for a session log write. Exactly one is called. */
+export interface StepOutcome {
+  readonly then: () => void;
+  readonly failed: () => void;
+}
+
+export interface Inflight {
+  readonly packetId: number;
+  readonly qos: 1 | 2;
+  readonly source: DeliverySource;
+  /**
+   * Undefined for a message that is not in a message shard, that is, a retained message. The entry then holds the
+   * message itself in `message`.
+   */
+  readonly at: StoredAt | undefined;
+  message: OutgoingMessage | undefined;
+  /** Undefined for an entry restored after a restart, until it is resent. */
+  topicName?: string;
+  /** The retained QoS 0 message of its topic that followed it. It also follows a resend, which is the older value. */
+  followedBy?: { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant };
+  /**
+   * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
+   */
+  terms: SubscriptionGrant | undefined;
+  /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
+  assignment: Assignment | undefined;
+  /** The replay of a restored QoS 1 message, which has no assignment. */
+  replay?: AssignmentOwner;
+  /** A monitored assignment that the session owns, until the handshake or the connection ends. */
+  monitored?: Assignment | undefined;
+  /** Outlives `monitored`, so that a resend knows its group. */
+  monitoring?: Monitoring;
+  /** A negative PUBREC that arrived before the message was read for its resend. */
+  earlyRejection?: Rejection;
+  /** Resolves when the dead letter of a rejected message is stored. */
+  deadLetter?: Promise<void>;
+  /** Whether it is recorded as discarded. It keeps its packet id, because the client may still acknowledge it. */
+  isDropped?: boolean;
+  /** Set from its restoration until its first resend. Earlier messages may be unread until then. */
+  isRestored?: boolean;
+  /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
+  stage: 'unsent' | 'sent' | 'releasing' | 'released';
+  /**
+   * `perhaps-again`: a crashed broker may have sent the message under another packet id, so DUP is set. [MQTT-3.3.1-1]
+   */
+  readonly attempt: 'first' | 'perhaps-again';
+  /** `failed`: the session log write for the current stage failed. */
+  step: 'fine' | 'failed';
+}
+
+/** A delivery restored after a restart. */
+export interface RestoredDelivery {
+  readonly packetId: number;
+  readonly at: LoggedPosition;
+  readonly stage: 'sent' | 'released';
+  /** Default: 2. Only imported deliveries have QoS 1. */
+  readonly qos?: 1 | 2;
+}
+
+/** The state with which a session starts on this broker. */
+export interface RestoredInflight {
+  readonly deliveries: readonly RestoredDelivery[];
+  /** QoS 2 messages above the cursors that the client has already received. */
+  readonly done: readonly StoredAt[];
+  readonly saved?: SavedInflight | undefined;
+  readonly nextPacketId: number;
+}
+
+/** The restored QoS 1 messages of one replay. */
+export interface ReplayInflight extends Pick<ReplayProgress, 'position'> {
+  readonly shard: number;
+  /** In ascending order. */
+  readonly offsets: number[];
+}
+
+export interface DurableInflightDeps {
+  readonly inflightMax: number;
+  /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
+  readonly logStep: (
+    step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
+    outcome?: StepOutcome,
+  ) => void;
+  /** Called when the packet id is persisted, so PUBLISH may be sent or resent. */
+  readonly onPacketIdStored: (entry: Inflight) => void;
+  /** Called when PUBREC is persisted, so PUBREL may be sent. */
+  readonly onReleased: (entry: Inflight) => void;
+}
+
+/** A queued frame. It waits until its own message, or an earlier QoS 2 message, is recorded in the session log. */
+interface Outgoing {
+  readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'attempt'>;
+  readonly frame: PublishFrame;
+}
+
+/** Placeholder entry for all queued QoS 0 frames. */
+const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', attempt: 'first' };
+/** Above this limit, queued QoS 0 frames are sent without waiting for the session log, which may be slow. */
+const QOS_0_BYTES_MAX = 256 * 1024;
+
+/** A step needs a packet id, but ends its handshake only if the position matches too. */
+export const ANY_PACKET_ID = 1;
+
+export class DurableInflight implements PacketIds {
+  readonly #deps: DurableInflightDeps;
+  /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
+  readonly #entries = new ChurnMap<number, Inflight>();
+  readonly #ids: PacketIdAllocator;
+  /** The restored QoS 1 messages whose replays have not resumed yet, by subscription number. */
+  #ofReplays: Map<number, ReplayInflight & { readonly entries: Inflight[] }> | undefined;
+  /**
+   * QoS 2 messages that the client has received, and discarded messages, that the committed cursor has not passed yet.
+   * They must not be read again after a restart.
+   */
+  readonly #done = new OffsetSets();
+  /** The discarded ones among them that are not in the session log. */
+  readonly #unlogged = new OffsetSets();
+  /** Messages that were in flight before a restart. Log reads skip them. */
+  readonly #restored = new OffsetSets();
+  /** Frames blocked by a pending session log write. Usually empty. */
+  #outgoing: Outgoing[] = [];
+  /** Bytes of QoS 0 in `#outgoing`. */
+  #outgoingBytes = 0;
+  /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
+  assignedBytes = 0;
+
+  constructor(deps: DurableInflightDeps, from: RestoredInflight) {
+    this.#deps = deps;
+    this.#ids = new PacketIdAllocator(this.#entries, { next: from.nextPacketId, inflightMax: deps.inflightMax });
+    for (const at of from.done) this.#done.add(at);
+    for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
+      const { source, at } = fromLoggedPosition(logged);
+      const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
+      this.#restore({ packetId, qos, source, at, stage });
+    }
+    if (from.saved !== undefined) this.#restoreSaved(from.saved);
+  }
+
+  #restore({
+    packetId,
+    qos,
+    source,
+    at,
+    stage,
+  }: Pick<Inflight, 'packetId' | 'qos' | 'source' | 'at' | 'stage'>): Inflight {
+    const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
+    const entry: Inflight = { packetId, qos, source, at, ...unknown, stage, step: 'fine', isRestored: true };
+    this.#entries.set(packetId, entry);
+    if (source === 'own' && at !== undefined) this.#restored.add(at);
+    return entry;
+  }
+
+  #restoreSaved({ skippedIds, deliveries, order }: SavedInflight): void {
+    for (const packetId of skippedIds) this.#ids.release(packetId, order.length + skippedIds.length);
+    for (const { packetId, at, replay } of deliveries) {
+      const entry = this.#restore({ packetId, qos: 1, source: replay ? 'replay' : 'own', at, stage: 'sent' });
+      if (typeof replay !== 'object') continue;
+      const { subscription, position } = replay;
+      this.#ofReplays ??= new Map();
+      const ofReplay = this.#ofReplays.get(subscription) ?? { shard: at.shard, position, offsets: [], entries: [] };
+      this.#ofReplays.set(subscription, ofReplay);
+      ofReplay.offsets.push(at.offset);
+      ofReplay.entries.push(entry);
+    }
+    for (const entry of order.flatMap((packetId) => this.#entries.get(packetId) ?? [])) this.#moveToEnd(entry);
+  }
+
+  /** Makes a resumed replay the owner of its restored messages, and returns them. */
+  resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
+    const ofReplay = this.#ofReplays?.get(subscription);
+    this.#ofReplays?.delete(subscription);
+    for (const entry of ofReplay?.entries ?? []) Object.assign(entry, { replay, terms });
+    return ofReplay;
+  }
+
+  /** Call after a disconnect, when share groups have taken back their messages. Retained ones are read again. */
+  save(firstUnread: readonly number[]): SavedInflight {
+    const skippedIds = [...(this.#ids.skipped ?? [])];
+    const deliveries: SavedDelivery[] = [];
+    const entries = this.inResendOrder();
+    for (const { packetId, qos, source, at, assignment, replay = assignment?.owner } of entries) {
+      if (qos === 2) continue;
+      if (at === undefined) skippedIds.push(packetId);
+      else deliveries.push({ packetId, at, replay: source === 'own' ? undefined : (replay?.progress ?? 'ended') });
+    }
+    const order = entries.map(({ packetId }) => packetId);
+    return { nextPacketId: this.nextPacketId, skippedIds, firstUnread, deliveries, order };
+  }
+
+  get nextPacketId(): number {
+    return this.#ids.next;
+  }
+
+  /** Whether the ids that the client may still acknowledge are not all far behind `nextPacketId`. */
+  get holdsPacketIds(): boolean {
+    return this.#entries.size > 0 || this.#ids.skipped !== undefined;
+  }
+
+  /** add() must follow. */
+  allocate(): number {
+    return this.#ids.allocate();
+  }
+
+  stateOf(packetId: number): PacketIdState {
+    const entry = this.#entries.get(packetId);
+    if (entry === undefined) return PacketIdState.free;
+    if (entry.qos === 1) return PacketIdState.qos1;
+    return entry.stage === 'unsent' || entry.stage === 'sent' ? PacketIdState.qos2 : PacketIdState.released;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  /** True if no message is in flight or tracked for deduplication. */
+  get isEmpty(): boolean {
+    return !this.holdsPacketIds && this.#done.isEmpty && this.#restored.isEmpty;
+  }
+
+  values(): IterableIterator<Inflight> {
+    return this.#entries.values();
+  }
+
+  /** Returns the entries in the order of their resends. Whatever this broker has sent precedes the restored ones. */
+  inResendOrder(): Inflight[] {
+    const all = [...this.#entries.values()];
+    return [...all.filter((entry) => !awaitsResend(entry)), ...all.filter(awaitsResend)];
+  }
+
+  onResent(entry: Inflight): void {
+    if (!entry.isRestored) return;
+    entry.isRestored = false;
+    this.#moveToEnd(entry);
+  }
+
+  #moveToEnd(entry: Inflight): void {
+    this.#entries.delete(entry.packetId);
+    this.#entries.set(entry.packetId, entry);
+  }
+
+  get(packetId: number): Inflight | undefined {
+    return this.#entries.get(packetId);
+  }
+
+  /** Returns whether a stored message was restored as in flight, or was already received by the client. */
+  isKnown(at: StoredAt): boolean {
+    return this.#done.has(at) || this.#restored.has(at);
+  }
+
+  /** Yields the offsets of messages that a share group or replay assigned before a restart. */
+  *restoredAssignments(shard: number): Generator<number> {
+    for (const { source, at, terms } of this.#entries.values())
+      if (source === 'group' && terms === undefined && at?.shard === shard) yield at.offset;
+  }
+
+  add(entry: Inflight): void {
+    const before = this.#entries.size;
+    this.#entries.set(entry.packetId, entry);
+    assert(this.#entries.size > before, 'an in-flight packet id must be unique');
+    this.assignedBytes += leasedBytesOf(entry);
+  }
+
+  /** Returns `now` if the caller may write the frame immediately. Otherwise queues the frame. */
+  enqueue(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
+    assert(entry.qos === 1 || entry.stage === 'unsent', 'a QoS 2 message must be logged before it is sent');
+    assert(this.#entries.get(entry.packetId) === entry, 'a queued entry must be in flight');
+    if (entry.qos === 1 && this.#outgoing.length === 0) return 'now';
+    if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may be slow
+    this.#outgoing.push({ entry, frame });
+    if (entry.qos === 2) this.logStage(entry);
+    return 'later';
+  }
+
+  /** Queues a QoS 0 frame. Returns the frames that must be sent now because the queue is over its limit. */
+  enqueueQoS0(frame: PublishFrame): readonly Outgoing[] {
+    assert(this.#outgoing.length > 0, 'QoS 0 is queued only after earlier messages');
+    this.#outgoing.push({ entry: QOS_0, frame });
+    this.#outgoingBytes += frame.bytes;
+    if (this.#outgoingBytes <= QOS_0_BYTES_MAX) return [];
+    const leaving = this.#outgoing.filter(({ entry }) => entry === QOS_0);
+    this.#outgoing = this.#outgoing.filter(({ entry }) => entry !== QOS_0);
+    this.#outgoingBytes = 0;
+    return leaving;
+  }
+
+  /** Dequeues the frames that are ready to be sent. */
+  *takeOutgoing(): Generator<Outgoing> {
+    for (let next = this.#outgoing[0]; next !== undefined && next.entry.stage !== 'unsent'; next = this.#outgoing[0]) {
+      this.#outgoing.shift();
+      if (next.entry === QOS_0) this.#outgoingBytes -= next.frame.bytes;
+      yield next;
+    }
+  }
+
+  get hasOutgoing(): boolean {
+    return this.#outgoing.length > 0;
+  }
+
+  /** Clears the queue on disconnect. QoS 1 and 2 messages stay in flight and are sent when the session resumes. */
+  clearOutgoing(): void {
+    this.#outgoing = [];
+    this.#outgoingBytes = 0;
+  }
+
+  onPubrec(entry: Inflight): void {
+    assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC requires a sent QoS 2 PUBLISH');
+    entry.stage = 'releasing';
+    this.#moveToEnd(entry); // PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
+    this.logStage(entry);
+    this.#rememberDone(entry);
+  }
+
+  /** Records the end of a QoS 2 handshake. */
+  complete(entry: Inflight): void {
+    if (entry.qos !== 2) return;
+    this.#deps.logStep({ kind: 'completed', packetId: entry.packetId, at: toLoggedPosition(entry) });
+    this.#rememberDone(entry);
+  }
+
+  /** Remembers a discarded message that the cursor cannot pass yet. Returns false if `doneMax` prevents that. */
+  discard(at: StoredAt, doneMax: number): boolean {
+    if (this.#done.has(at) || !this.#holdsCursorBelow(at)) return true;
+    if (this.#done.countOf(at.shard) >= doneMax) return false;
+    this.#done.add(at);
+    this.#unlogged.add(at);
+    return true;
+  }
+
+  /** Call on a disconnect. Until then, acknowledgements usually make these writes unnecessary. */
+  logDiscards(): void {
+    for (const at of this.#unlogged.values()) {
+      this.#unlogged.delete(at);
+      if (this.#holdsCursorBelow(at)) this.#deps.logStep({ kind: 'completed', packetId: ANY_PACKET_ID, at });
+    }
+  }
+
+  #holdsCursorBelow({ shard, offset }: StoredAt): boolean {
+    for (const { source, stage, at } of this.#entries.values())
+      if (source === 'own' && stage !== 'released' && at?.shard === shard && at.offset < offset) return true;
+    return false;
+  }
+
+  /** Marks a message so that the session's own log reads skip it. */
+  #rememberDone({ source, at }: Inflight): void {
+    if (source === 'own' && at !== undefined) this.#done.add(at);
+  }
+
+  /**
+   * Returns a message that is still unacknowledged, although the client has received `doneMax` later messages of the
+   * same shard. The later messages must be tracked until that message is acknowledged.
+   */
+  overdue(shard: number, doneMax: number): Inflight | undefined {
+    const oldestDone = this.#done.oldestOf(shard);
+    if (oldestDone === undefined || this.#done.countOf(shard) < doneMax) return undefined;
+    for (const entry of this.#entries.values()) {
+      const isAwaited = entry.source === 'own' && entry.stage === 'sent' && entry.at?.shard === shard;
+      if (isAwaited && entry.at.offset < oldestDone) return entry;
+    }
+    return undefined;
+  }
+
+  remove(packetId: number): Inflight | undefined {
+    const entry = this.#entries.get(packetId);
+    if (entry === undefined) return undefined;
+    this.#entries.delete(packetId);
+    this.#ids.release(packetId);
+    this.assignedBytes -= leasedBytesOf(entry);
+    assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
+    assert(this.#entries.size > 0 || this.assignedBytes === 0, 'assigned messages must be in flight');
+    return entry;
+  }
+
+  /**
+   * Forgets the session's own deliveries from a position on, so that they are read and sent again. A QoS 2 handshake is
+   * detached from its message and ends with PUBREL. Its packet id stays in use until then, because the client would
+   * treat a PUBLISH with that id as a duplicate, and its PUBCOMP must not mark the message as received.
+   */
+  rewind(from: StoredAt): void {
+    this.#done.dropFrom(from);
+    this.#restored.dropFrom(from);
+    for (const entry of [...this.#entries.values()]) {
+      const { packetId, qos, source, at } = entry;
+      if (source !== 'own' || at?.shard !== from.shard || at.offset < from.offset) continue;
+      this.remove(packetId);
+      if (qos === 1) continue;
+      this.#entries.set(packetId, { ...entry, source: 'other', at: undefined, stage: 'released', step: 'fine' });
+    }
+  }
+
+  clear(): void {
+    this.#entries.clear();
+    this.assignedBytes = 0;
+  }
+
+  /**
+   * Writes the current stage to the session log. If a message cannot be resent, its PUBREC is not logged, because the
+   * broker releases such a message after a restart anyway.
+   */
+  logStage(entry: Inflight): void {
+    entry.step = 'fine';
+    const { packetId, stage } = entry;
+    assert(stage === 'unsent' || stage === 'releasing', 'only a pending stage can be logged');
+    const at = toLoggedPosition(entry);
+    const then = () => this.#onStored(entry);
+    if (at === NO_POSITION && stage === 'releasing') {
+      then();
+      return;
+    }
+    const failed = () => {
+      entry.step = 'failed'; // retried on the next connection
+    };
+    const sent = entry.source === 'replay' ? 'replayed' : 'sent';
+    this.#deps.logStep({ kind: stage === 'unsent' ? sent : 'received', packetId, at }, { then, failed });
+  }
+
+  /**
+   * Lowers `cursors` to the oldest in-flight offsets of one source. Released messages are skipped, because the session
+   * log covers them.
+   */
+  lower(cursors: number[], source: DeliverySource): void {
+    for (const entry of this.#entries.values()) {
+      if (entry.source !== source || entry.at === undefined || entry.stage === 'released') continue;
+      const { shard, offset } = entry.at;
+      cursors[shard] = Math.min(cursors[shard] ?? offset, offset);
+    }
+  }
+
+  /**
+   * Returns the positions of the session's own unacknowledged messages. Messages in the `released` stage are left out,
+   * because the client has already sent PUBREC for them. The cursor may also have passed them, and below the cursor the
+   * session no longer tracks which messages were delivered.
+   */
+  ownRanges(): UnreadRange[] {
+    return [...this.#entries.values()].flatMap(({ source, at, stage }) =>
+      source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
+    );
+  }
+
+  /**
+   * Prunes the deduplication state below the committed cursors. A message that was restored as in flight can be below
+   * the committed cursor of its shard, and the next commit then moves the cursor back to it. In that case, only the
+   * state below that message is pruned.
+   */
+  committed(cursors: readonly number[]): void {
+    if (this.#done.isEmpty && this.#restored.isEmpty) return;
+    const lowest = [...cursors];
+    this.lower(lowest, 'own');
+    for (const [shard, cursor] of lowest.entries()) {
+      this.#done.dropBelow(shard, cursor);
+      this.#unlogged.dropBelow(shard, cursor);
+      this.#restored.dropBelow(shard, cursor);
+    }
+  }
+
+  /** Yields the QoS 2 deliveries for a session log snapshot. */
+  *qos2Snapshot(): Generator<QoS2SnapshotEntry> {
+    for (const entry of this.inResendOrder()) {
+      if (entry.qos !== 2) continue;
+      const isReleased = entry.stage === 'released' || entry.stage === 'releasing';
+      yield { kind: isReleased ? 'released' : 'sent', packetId: entry.packetId, at: toLoggedPosition(entry) };
+    }
+    for (const at of this.#done.values()) yield { kind: 'done', packetId: 0, at };
+  }
+
+  /**
+   * Removes and yields the assignments to reassign after a disconnect. QoS 2 messages stay, because the session log may
+   * already record them as sent.
+   */
+  *takeReturnable(): Generator<Inflight & { readonly assignment: Assignment }> {
+    for (const entry of this.#entries.values()) {
+      const { packetId, assignment, qos } = entry;
+      if (!assignment || (assignment.onDetach === 'keep' && !assignment.owner.isSuperseded) || qos === 2) continue;
+      this.remove(packetId);
+      yield { ...entry, assignment };
+    }
+  }
+
+  #onStored(entry: Inflight): void {
+    if (entry.stage === 'unsent') {
+      entry.stage = 'sent';
+      if (entry.source === 'group' || entry.source === 'replay') this.#makeOwn(entry);
+      this.#deps.onPacketIdStored(entry);
+    } else {
+      assert(entry.stage === 'releasing', 'the stored stage must be releasing');
+      entry.stage = 'released';
+      this.#deps.onReleased(entry);
+    }
+  }
+
+  /**
+   * Transfers a QoS 2 message from its share group or replay to the session, once the message is in the session log.
+   */
+  #makeOwn(entry: Inflight): void {
+    const { assignment, at, packetId } = entry;
+    if (assignment === undefined || this.#entries.get(packetId) !== entry) return; // the session has ended
+    this.assignedBytes -= leasedBytesOf(entry);
+    assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
+    entry.assignment = undefined;
+    entry.message = undefined; // reread from the log when needed
+    if (assignment.monitoring === undefined) assignment.owner.settled(at);
+    else {
+      entry.monitoring = assignment.monitoring;
+      this.monitor(entry, assignment);
+      assignment.owner.transferred?.();
+    }
+  }
+
+  monitor(entry: Inflight, assignment: Assignment | undefined): void {
+    this.assignedBytes -= leasedBytesOf(entry);
+    entry.monitored = assignment;
+    this.assignedBytes += leasedBytesOf(entry);
+  }
+
+  /** Tells the share groups that they can stop waiting for the QoS 2 messages that stay with the offline session. */
+  endMonitoring(): void {
+    for (const entry of this.#entries.values()) {
+      const { monitored } = entry;
+      if (monitored === undefined) continue;
+      this.monitor(entry, undefined);
+      monitored.owner.returned(monitored);
+    }
+  }
+}
+
+export const awaitsResend = ({ isRestored, stage }: Inflight): boolean => isRestored === true && stage === 'sent';
+
+function leasedBytesOf({ monitored, assignment = monitored }: Inflight): number {
+  return assignment === undefined ? 0 : assignment.message.heldBytes;
+}

@@ -1,0 +1,1033 @@
+// Delivers messages from the log to a persistent session.
+//
+// The session tracks offsets, not messages (unread-offset-tracker.ts). A session that is caught up receives a message
+// in the event-loop iteration in which the message becomes durable. If the send window is full or the socket is slow,
+// the session records the offset and reads the message from the log later. While the client is offline, offsets are
+// recorded per filter (offline-index.ts).
+//
+// Invariants:
+//   - Every matching stored message is in flight, acknowledged or unread. The committed cursor is the lowest in-flight
+//     or unread offset.
+//   - After a reconnect, all in-flight messages are resent before any new message, in their original order
+//     [MQTT-4.6.0-1], PUBREL before PUBLISH. [MQTT-4.4.0-1]
+//   - A migration or a graceful shutdown keeps the messages in flight (saved-inflight.ts). A crash keeps only those at
+//     QoS 2, and makes those at QoS 1 unread. A restored message is therefore resent when its reader, the session or a
+//     replay, has reached it. Nothing else is sent until then.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ClientIdentity } from '../../access/authorizer.js';
+import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { PublishFrame } from '../../protocol/publish-frame.js';
+import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
+import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
+import type { CursorOwner } from '../../storage/log/cursor-owner-interface.js';
+import type { StoredAt } from '../../storage/log/message-position.js';
+import { groupByShard, type RangesByShard } from '../../storage/log/offset-ranges.js';
+import { type LogConsumer, ShardReader } from '../../storage/log/shard-reader.js';
+import type { LogPositionsDeps } from '../../storage/log/unread-offset-tracker.js';
+import { UnreadOffsetTracker, type UnreadRange } from '../../storage/log/unread-offset-tracker.js';
+import {
+  type Assignment,
+  type AssignmentOwner,
+  type DeadLetterWriter,
+  type DeliveryLink,
+  NO_OWNER,
+  type OfferOutcome,
+  type QueueContents,
+  type QueueEnd,
+  type Rejection,
+  rejectionOf,
+  type SessionDelivery,
+  type SubscriptionGrant,
+} from './delivery-interfaces.js';
+import type { DeliveryStats } from './delivery-stats.js';
+import type { ReplayInflight, RestoredInflight } from './durable-inflight.js';
+import {
+  ANY_PACKET_ID,
+  awaitsResend,
+  DurableInflight,
+  type DurableInflightDeps,
+  type Inflight,
+} from './durable-inflight.js';
+import { lowerQoS } from './effective-qos.js';
+import { recordExpiry } from './message-expiry.js';
+import { oldestPublishTime } from './oldest-queued-message.js';
+import { nextRangeStart, rangeSizeFor } from './packet-id-allocator.js';
+import { LARGEST_PACKET_ID } from './packet-id-table.js';
+import { sourceOf, UNUSED_POSITION } from './qos2-log-position-codec.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+import type { SavedInflight } from './saved-inflight.js';
+import {
+  applyDeliveryHook,
+  type Handshakes,
+  outcomeOf,
+  type Sending,
+  type SendOutcome,
+  sendPublish,
+  shapeFor,
+} from './send-publish.js';
+import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
+import { withStreamOffset } from './stream-offset-property.js';
+
+export interface PersistentSessionDeliveryDeps {
+  readonly clientId: string;
+  /** The consumer group under which the session's cursors are committed. */
+  readonly consumer: string;
+  readonly generation: () => number | undefined;
+  readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
+  readonly stats: DeliveryStats;
+  readonly clock: Clock;
+  readonly reader: CachedPageReader;
+  readonly logStep: DurableInflightDeps['logStep'];
+  readonly log: LogPositionsDeps;
+  /** Returns the delivery options for a stored message, or undefined if no subscription matches. */
+  readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
+  /** Returns the delivery options for a message that a share group assigned before a restart. */
+  readonly groupGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  /** Returns the delivery options for a message that a replay sent before a restart. */
+  readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  /** Returns undefined unless the session must store a dead letter if the client rejects this group message. */
+  readonly deadLetterWriter: (assignment: Assignment) => DeadLetterWriter | undefined;
+  /** Checks read permission before a resend, because the permission may have been revoked. */
+  readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
+  /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
+  readonly mayHaveBeenSent: (at: StoredAt) => boolean;
+  /** Returns whether a replay has yet to read the messages before one that was restored as in flight. */
+  readonly isReplayBefore: (at: StoredAt) => boolean;
+  readonly onCapacity: () => void;
+  /** Called when a message outside the message shards (a retained message) is acknowledged. */
+  readonly onRetainedTaken: () => void;
+  /** Called when the cursor of a message shard has advanced since the last commit. */
+  readonly onProgress: (shard: number) => void;
+}
+
+interface DeliveryOrigin extends RestoredInflight {
+  /** The start offsets, by message shard. */
+  readonly positions: readonly number[];
+  /** Ranges below `positions` with messages that the previous broker had not yet dispatched to the session. */
+  readonly unread?: readonly UnreadRange[];
+}
+
+interface DurableSending extends Sending {
+  readonly at: StoredAt | undefined;
+  readonly assignment: Assignment | undefined;
+}
+
+/** The send window and its in-flight messages. */
+interface Flight {
+  readonly window: SendWindow;
+  readonly inflight: DurableInflight;
+}
+
+/** Immutable list shared by all sessions that have nothing in flight at start(), or are offline. */
+const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
+const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
+/** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
+const RANGES_MOVED_MAX = 256;
+/** While a QoS 2 message is unacknowledged, the client may receive this many send windows of later ones. */
+const WINDOWS_DONE_MAX = 64;
+/** Discarded messages count toward that limit, but must not cause a disconnect. */
+const WINDOWS_DISCARDED_MAX = WINDOWS_DONE_MAX / 2;
+/** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
+const IMMEDIATE_READ_QUOTA = 64;
+
+/** Delivery state of one persistent session, online or offline. */
+export class PersistentSessionDelivery
+  implements SessionDelivery, CursorOwner, LogConsumer, Handshakes<DurableSending>
+{
+  cursorState: CursorOwner['cursorState'] = 'kept';
+  committedAt: CursorOwner['committedAt'];
+  readonly #deps: PersistentSessionDeliveryDeps;
+  /** Created on first use, because most clients are idle. Released when it is empty and the client is offline. */
+  #flight: Flight | undefined;
+  /** Valid while there is no flight. */
+  #nextPacketId: number;
+  readonly #positions: UnreadOffsetTracker;
+  /** Undefined while the client is offline. */
+  #link: DeliveryLink | undefined;
+  #resend: Inflight[] = NOTHING_TO_RESEND;
+  /** Created on the first read. */
+  #reader: ShardReader | undefined;
+  #start: 'none' | 'scheduled' = 'none';
+  /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
+  isDeferred = false;
+  /** Later messages stay in the log, because retained messages precede them. */
+  #limit: QueueEnd | undefined;
+
+  constructor(deps: PersistentSessionDeliveryDeps, from: DeliveryOrigin) {
+    this.#deps = deps;
+    this.#positions = new UnreadOffsetTracker(from.positions, deps.log);
+    for (const range of from.unread ?? []) this.#positions.takeOver(range);
+    this.#nextPacketId = from.nextPacketId;
+    if (from.saved || from.deliveries.length + from.done.length > 0) this.#flight = this.#begin(from);
+    this.#releaseIdleFlight();
+    this.dropBelow(deps.reader.logStarts); // the previous broker answers for them (operations/backlog/retention-monitor.ts)
+  }
+
+  get consumer(): string {
+    return this.#deps.consumer;
+  }
+
+  get queue(): string {
+    return this.#deps.clientId;
+  }
+
+  #begin(from: RestoredInflight = { deliveries: [], done: [], nextPacketId: this.#nextPacketId }): Flight {
+    const { inflightMax } = this.#deps.options;
+    const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
+    const onPacketIdStored = () => this.#onPacketIdStored();
+    const onReleased = (entry: Inflight) => this.#onReleased(entry);
+    const inflight = new DurableInflight({ inflightMax, logStep, onPacketIdStored, onReleased }, from);
+    const window = new SendWindow(inflight, inflightMax, this.#deps.stats);
+    if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
+    return { window, inflight };
+  }
+
+  #releaseIdleFlight(): void {
+    if (this.#link !== undefined || !this.#flight?.inflight.isEmpty) return;
+    this.#nextPacketId = this.nextPacketId;
+    this.#flight = undefined;
+  }
+
+  get #window(): SendWindow {
+    this.#flight ??= this.#begin();
+    return this.#flight.window;
+  }
+
+  get #inflight(): DurableInflight {
+    this.#flight ??= this.#begin();
+    return this.#flight.inflight;
+  }
+
+  get ownsAllShards(): boolean {
+    return true;
+  }
+
+  get generation(): number | undefined {
+    return this.#deps.generation();
+  }
+
+  get capacity(): number {
+    return this.#resend.length > 0 ? 0 : this.#quota;
+  }
+
+  get #quota(): number {
+    return this.#link === undefined || this.#link.port.congested ? 0 : this.#window.quota;
+  }
+
+  get assignmentCapacity(): number {
+    return this.#resend.length > 0 ? 0 : this.assignmentQuota;
+  }
+
+  /** Like `assignmentCapacity`, regardless of pending resends. */
+  get assignmentQuota(): number {
+    if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
+    const quota = this.#quota;
+    return quota > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : quota;
+  }
+
+  /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
+  replayCapacity(at: StoredAt): number {
+    return this.#resend.length === 0 || this.#precedesResend(at, 'group') ? this.assignmentQuota : 0;
+  }
+
+  /** Returns the position of the next resend, if it waits for the reader of this source. */
+  #awaitedResend(source: 'own' | 'group'): StoredAt | undefined {
+    const [first] = this.#resend;
+    if (first?.at === undefined || first.source !== source || !awaitsResend(first)) return undefined;
+    if (this.inflight === LARGEST_PACKET_ID || this.isDeferred) return undefined; // the reader could not send
+    if (source === 'group') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
+    return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
+  }
+
+  #precedesResend({ shard, offset }: StoredAt, source: 'own' | 'group'): boolean {
+    const next = this.#awaitedResend(source);
+    if (next === undefined) return false;
+    return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
+  }
+
+  /** Called when a replay has advanced or ended, for which a resend may have waited. */
+  onReplayMoved(): void {
+    if (this.#resend.length > 0) this.#maybeRead();
+  }
+
+  get inflight(): number {
+    return this.#flight === undefined ? 0 : this.#flight.inflight.size;
+  }
+
+  get waiting(): SessionDelivery['waiting'] {
+    return { messages: this.#positions.waiting(this.#deps.reader.counter), isFull: false };
+  }
+
+  oldestWaiting(): Promise<number | undefined> {
+    const inflight: number[] = []; // sparse: the lowest offset by shard
+    this.#flight?.inflight.lower(inflight, 'own');
+    const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#positions.firstWaiting()];
+    return oldestPublishTime(places, this.#deps, this.consumer);
+  }
+
+  contents(): QueueContents {
+    const inflight = this.#unreceived().map(({ message, at, terms, qos }) => ({ message, at, terms, qos }));
+    const grantFor = (message: OutgoingMessage, at: StoredAt) => this.#queuedGrant(message, at);
+    const unread = groupByShard(this.#positions.unreadRanges());
+    return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
+  }
+
+  #unreceived(): Inflight[] {
+    return [...(this.#flight?.inflight.values() ?? [])].filter(isUnreceived);
+  }
+
+  /** Returns the in-flight messages of the session's backlog. A share group takes back its QoS 1 messages. */
+  unacknowledged(): readonly Inflight[] {
+    if (this.#flight === undefined) return NOTHING_TO_RESEND;
+    return this.#unreceived().filter(
+      ({ isDropped, qos, assignment }) => !isDropped && (qos === 2 || assignment?.onDetach !== 'return'),
+    );
+  }
+
+  /** Needs no commit, because a restored session starts at the log start. */
+  dropBelow(offsets: readonly number[]): void {
+    this.#positions.dropBelow(offsets);
+    for (const entry of this.unacknowledged())
+      if (entry.at && entry.at.offset < (offsets[entry.at.shard] ?? 0)) entry.isDropped = true;
+  }
+
+  dropAll(): void {
+    this.#positions.dropBelow(this.#deps.log.ends());
+    for (const entry of this.unacknowledged()) entry.isDropped = true;
+  }
+
+  /** Whether any in-flight message is outside the message shards. */
+  get hasRetained(): boolean {
+    for (const { at, assignment } of this.#flight?.inflight.values() ?? [])
+      if (at === undefined && assignment === undefined) return true;
+    return false;
+  }
+
+  /** Whether a replay is waiting for the session log to record a message before it can advance. */
+  get holdsReplays(): boolean {
+    for (const { source, stage, step } of this.#flight?.inflight.values() ?? [])
+      if (source === 'replay' && stage === 'unsent' && step === 'fine') return true;
+    return false;
+  }
+
+  /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
+  resentOffsets(shard: number): ReadonlySet<number> {
+    return new Set(this.#flight?.inflight.restoredAssignments(shard));
+  }
+
+  /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
+  cursors(): number[] {
+    const lowest = this.#positions.lowest();
+    this.#flight?.inflight.lower(lowest, 'own');
+    return lowest;
+  }
+
+  /** Like cursors(), but ignores the messages in flight. */
+  firstUnread(): number[] {
+    return this.#positions.lowest();
+  }
+
+  /** Yields the positions of all stored messages whose handshake is incomplete, including those of share groups. */
+  *inflightPositions(): Generator<StoredAt> {
+    for (const { at } of this.#flight?.inflight.values() ?? []) if (at !== undefined) yield at;
+  }
+
+  /** Filters the given positions. A position is kept if the client still has unacknowledged messages below it. */
+  waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+    const cursors = this.cursors();
+    return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
+  }
+
+  /**
+   * Makes the session read every record below these offsets. This is needed after a subscription is downgraded to QoS
+   * 0, because the offline index covers only current QoS 1 and 2 subscriptions.
+   */
+  readBelow(offsets: ReadonlyMap<number, number>): void {
+    this.#positions.readBelow(offsets);
+  }
+
+  /** Queues everything from this position on again. The client must be offline, and no log step may be pending. */
+  rewind(from: StoredAt): void {
+    assert(this.#link === undefined, 'a rewound session must be disconnected');
+    this.#positions.rewind(from);
+    this.#flight?.inflight.rewind(from);
+  }
+
+  needed(): number[] {
+    const lowest = this.cursors();
+    this.#flight?.inflight.lower(lowest, 'group'); // the session log refers to these offsets
+    return lowest;
+  }
+
+  committed(cursors: readonly number[]): void {
+    this.#flight?.inflight.committed(cursors);
+    this.#releaseIdleFlight();
+  }
+
+  get nextPacketId(): number {
+    return this.#flight?.inflight.nextPacketId ?? this.#nextPacketId;
+  }
+
+  /** Whether a restored session needs more than `nextPacketId` to continue with the same range of ids. */
+  get holdsPacketIds(): boolean {
+    return this.#flight?.inflight.holdsPacketIds === true;
+  }
+
+  /** The packet id with which the session must continue after a crash. */
+  get nextRangeStart(): number {
+    return nextRangeStart(this.nextPacketId, this.#deps.options.inflightMax);
+  }
+
+  /** Whether the session log has the current stage of every QoS 2 message. */
+  get isLogged(): boolean {
+    for (const { stage } of this.#flight?.inflight.values() ?? [])
+      if (stage === 'unsent' || stage === 'releasing') return false;
+    return true;
+  }
+
+  /** Only the messages of a larger window, before the setting was lowered, can exceed the limit. */
+  get canSaveInflight(): boolean {
+    return this.inflight <= rangeSizeFor(this.#deps.options.inflightMax);
+  }
+
+  saveInflight(): SavedInflight | undefined {
+    assert(this.#link === undefined, 'a saved session must be disconnected');
+    return this.canSaveInflight ? (this.#flight ?? this.#begin()).inflight.save(this.firstUnread()) : undefined;
+  }
+
+  /** Records that the next recovery must forget what the replays have sent. Resolves with whether that is stored. */
+  logReplaysChanged(): Promise<boolean> {
+    const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION } as const;
+    return new Promise((resolve) => {
+      const then = () => resolve(true);
+      const failed = () => resolve(false);
+      this.#deps.logStep(step, { then, failed });
+    });
+  }
+
+  /** See DurableInflight. */
+  resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
+    return this.#flight?.inflight.resumeReplay(subscription, replay, terms);
+  }
+
+  /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
+  unackedRanges(): readonly UnreadRange[] {
+    assert(this.#link === undefined, 'a migrating session must be disconnected');
+    const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
+    return [...byShard].flatMap(([shard, ranges]) => {
+      ranges.coalesce(RANGES_MOVED_MAX);
+      return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
+    });
+  }
+
+  /** Returns the unacknowledged ranges that the session tracks itself, rather than through the offline index. */
+  unindexedRanges(): RangesByShard {
+    const unread = [...this.#positions.unindexedRanges()];
+    const inflight = this.#flight?.inflight.ownRanges() ?? [];
+    return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
+  }
+
+  /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
+  sentBelow(): number[] {
+    const below: number[] = [];
+    for (const { qos, source, at } of this.#flight?.inflight.values() ?? [])
+      if (qos === 1 && source === 'own' && at !== undefined)
+        below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
+    return Array.from(below, (offset) => offset ?? 0);
+  }
+
+  /** Returns the QoS 2 deliveries for a session log snapshot. */
+  qos2Snapshot(): Iterable<QoS2SnapshotEntry> {
+    return this.#flight?.inflight.qos2Snapshot() ?? [];
+  }
+
+  /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
+  offlineSince(shard: number): number | undefined {
+    return this.#positions.offlineSince(shard);
+  }
+
+  /** Called when the backlog scan that follows broker startup has finished. */
+  onSearched(): void {
+    if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
+    this.#positions.arrive();
+    this.#maybeRead();
+    this.#offerCapacity();
+  }
+
+  start(link: DeliveryLink): void {
+    assert(this.#link === undefined, 'the previous connection must be detached');
+    assert(this.#resend === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
+    this.#link = link;
+    if (!this.#positions.awaitsScan) this.#positions.arrive();
+    if (this.#flight !== undefined) this.#resumeHandshakes(link, this.#flight);
+    this.#maybeRead();
+  }
+
+  #resumeHandshakes(link: DeliveryLink, { window, inflight }: Flight): void {
+    window.open(link.port.receiveMaximum);
+    this.#resend = [];
+    for (const entry of inflight.inResendOrder()) {
+      if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
+      if (entry.deadLetter) void this.#completeRejected(link, entry);
+      if (entry.stage === 'released' || entry.stage === 'releasing' || entry.deadLetter)
+        window.spend(); // an unfinished handshake uses send quota
+      else this.#resend.push(entry);
+      if (entry.step === 'failed') inflight.logStage(entry);
+    }
+  }
+
+  leave(): void {
+    // Nothing to do: the log is read when the client reconnects.
+  }
+
+  detach(): void {
+    if (this.#link !== undefined) this.#link.port.lineUp = undefined;
+    this.#link = undefined;
+    this.#positions.leave();
+    this.#resend = NOTHING_TO_RESEND;
+    this.#reader?.cancelRetry();
+    if (this.#flight === undefined) return;
+    const { window, inflight } = this.#flight;
+    inflight.clearOutgoing();
+    inflight.logDiscards();
+    inflight.endMonitoring();
+    for (const { packetId, assignment } of inflight.takeReturnable()) {
+      window.forget(packetId);
+      assignment.owner.returned(assignment);
+    }
+    this.#releaseIdleFlight();
+  }
+
+  end(): void {
+    this.detach();
+    // A QoS 2 message of a share group must not be reassigned. [MQTT-4.8.2-5]
+    for (const { assignment, at } of this.#flight?.inflight.values() ?? []) assignment?.owner.settled(at);
+    this.#flight?.inflight.clear();
+  }
+
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving) return;
+    if (this.capacity === 0) {
+      const { clientId: client } = link.port;
+      const { topicName: topic } = message;
+      this.#deps.stats.onQueueFull('queue', { client, topic }, () => ({ consumer: this.#deps.consumer, topic }));
+      return;
+    }
+    message.own();
+    this.#send(link, { message, terms, at: undefined, assignment: undefined });
+  }
+
+  deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving || this.#resend.length > 0) return 'refused';
+    const send = () => {
+      message.own();
+      this.#send(link, { message, terms, at: undefined, assignment: undefined });
+    };
+    if (this.#window.useReserved(send)) return 'taken';
+    // The rest of the quota is the turn of the messages that are being read.
+    const isReading = this.#start === 'scheduled' || this.#reader?.isReading === true;
+    if (this.capacity === 0 || (isReading && this.#window.isReserving)) return 'refused';
+    send();
+    return 'taken';
+  }
+
+  /** Called when a retained message is sent at QoS 0. A resend must not leave the client with an older value. */
+  repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    if (this.#flight === undefined) return;
+    const { topicName } = message;
+    let last: Inflight | undefined;
+    for (const entry of this.#flight.inflight.values())
+      if (entry.topicName === topicName && entry.assignment?.isShared !== true && isUnreceived(entry)) last = entry;
+    if (last !== undefined) last.followedBy = { message, terms };
+  }
+
+  setRetainedWaiting(isWaiting: boolean): void {
+    if (this.#link === undefined) return;
+    // Resends precede retained messages, so they need the whole window.
+    if (isWaiting && this.#resend.length === 0) this.#window.reserveForRetained();
+    else if (this.#flight?.window.endReservation()) this.onWritable();
+  }
+
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
+    const link = this.#link;
+    if (message.qos === 0 || terms.qos === 0) return;
+    if (link === undefined || this.#positions.isOffline) {
+      // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
+      // the dispatch of this message, the session must record the offset itself.
+      if (at.offset < (this.offlineSince(at.shard) ?? 0)) this.#positions.markUnread(at);
+    } else if (
+      this.capacity === 0 ||
+      this.isDeferred ||
+      this.#isBeyondLimit(at) ||
+      !this.#positions.isLive(at.shard) ||
+      !link.port.writeBuffer.admitsStored(message, at)
+    )
+      this.#positions.markUnread(at);
+    else {
+      const outcome = this.#send(link, { message, terms, at, assignment: undefined });
+      if (outcome === 'tooLarge' || (outcome === 'withheld' && link.port.isSuspended?.(message.topicName)))
+        this.#discard(at);
+    }
+  }
+
+  deliverAssigned(assignment: Assignment): OfferOutcome {
+    const link = this.#link;
+    const { message, terms, at, isShared } = assignment;
+    if (link === undefined || (at && !isShared ? this.replayCapacity(at) : this.assignmentCapacity) === 0)
+      return 'refused';
+    if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
+    message.own(); // may be reassigned later
+    return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
+  }
+
+  queueEnd(): QueueEnd {
+    return this.#deps.log.ends();
+  }
+
+  hasSent(end: QueueEnd): boolean {
+    return this.#resend.length === 0 && !this.#positions.isOffline && this.#positions.nextBelow(end) === undefined;
+  }
+
+  unsentTopics(): { resends: (string | undefined)[] } {
+    return { resends: this.#resend.map(({ topicName }) => topicName) };
+  }
+
+  /** Sets or lifts the limit. `next` is a message below it that is still in memory, and so need not be read. */
+  sendOnlyBelow(
+    limit: QueueEnd | undefined,
+    next?: { readonly message: OutgoingMessage; readonly at: StoredAt },
+  ): void {
+    this.#limit = limit;
+    if (next !== undefined && this.#positions.endOfRange(next.at) !== undefined) {
+      const { message, at } = next;
+      if (this.offer(message, at, expiryNow(this.#deps.clock, message)) === 'taken')
+        this.moveTo({ shard: at.shard, offset: at.offset + 1 });
+    }
+    this.#maybeRead();
+  }
+
+  #isBeyondLimit({ shard, offset }: StoredAt): boolean {
+    return this.#limit !== undefined && this.#resend.length === 0 && offset >= (this.#limit[shard] ?? 0);
+  }
+
+  #nextUnread(): UnreadRange | undefined {
+    return this.#limit === undefined ? this.#positions.next() : this.#positions.nextBelow(this.#limit);
+  }
+
+  revoke(): void {
+    // Nothing to do: reads use the current subscriptions, and resends check permissions.
+  }
+
+  onPuback(packetId: number, reason: ReasonCode, text?: string): void {
+    const effect = this.#link && this.#window.puback(packetId, this.#link);
+    if (effect === 'settled') this.#settled(packetId, reason, text);
+    else if (effect === 'cut-short') this.#completed(packetId);
+  }
+
+  onPubrec(packetId: number, reason: ReasonCode, text?: string): void {
+    const link = this.#link;
+    if (link === undefined) return;
+    const entry = this.#inflight.get(packetId);
+    if (entry?.stage === 'unsent') {
+      link.port.disconnect(
+        ReasonCode.protocolError,
+        'client',
+        `PUBREC for packet id ${packetId}, which was not sent yet`,
+      );
+      return;
+    }
+    if (entry?.source === 'group' && this.#deferRejection(link, entry, rejectionOf(reason, text))) return;
+    const effect = this.#window.pubrec(packetId, reason, link);
+    if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
+    if (entry === undefined) return;
+    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId, reason, text);
+    else if (effect === 'released') {
+      this.#inflight.onPubrec(entry);
+      this.#endIfOverdue(link, entry);
+    } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // duplicate PUBREC
+  }
+
+  /** Returns whether a PUBREC leaves a group's message in flight, because it may need a dead letter first. */
+  #deferRejection(link: DeliveryLink, entry: Inflight, rejection: Rejection | undefined): boolean {
+    const { qos, stage, monitored, deadLetter } = entry;
+    if (deadLetter !== undefined) return true;
+    if (rejection === undefined || qos !== 2 || stage !== 'sent') return false;
+    if (this.#resend.includes(entry)) {
+      entry.earlyRejection = rejection;
+      return true;
+    }
+    if (monitored === undefined) return false;
+    const store = this.#deps.deadLetterWriter(monitored);
+    if (store === undefined) return false;
+    // Without a limit, the message is discarded. A broker that closes has detached the session, which keeps it.
+    entry.deadLetter = store(rejection).catch(() => {});
+    this.#inflight.monitor(entry, { ...monitored, owner: NO_OWNER });
+    monitored.owner.settled(monitored.at);
+    void this.#completeRejected(link, entry);
+    this.#deps.onCapacity();
+    return true;
+  }
+
+  /** An offline session may be migrating, so its next connection completes the handshake. */
+  async #completeRejected(link: DeliveryLink, entry: Inflight): Promise<void> {
+    await entry.deadLetter;
+    if (this.#link !== link || this.#inflight.get(entry.packetId) !== entry) return;
+    this.#window.forget(entry.packetId);
+    this.#completed(entry.packetId);
+  }
+
+  /** Disconnects a client that has skipped an ack for too long, which forces a resend. [MQTT-4.6.0-3] */
+  #endIfOverdue({ port }: DeliveryLink, { at }: Inflight): void {
+    const doneMax = WINDOWS_DONE_MAX * this.#deps.options.inflightMax;
+    const overdue = at && this.#inflight.overdue(at.shard, doneMax);
+    if (overdue === undefined) return;
+    const text = `packet id ${overdue.packetId} is not acknowledged, and ${doneMax} later messages are`;
+    port.disconnect(ReasonCode.quotaExceeded, 'client', text);
+  }
+
+  onPubcomp(packetId: number): void {
+    const effect = this.#link && this.#window.pubcomp(packetId, this.#link);
+    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
+  }
+
+  #completed(packetId: number, reason?: ReasonCode, text?: string): void {
+    const entry = this.#inflight.get(packetId);
+    if (entry !== undefined) this.#inflight.complete(entry);
+    this.#settled(packetId, reason, text);
+  }
+
+  onWritable(): void {
+    this.#maybeRead();
+    this.#offerCapacity();
+  }
+
+  /** Retained messages may be due although the send window is full. */
+  #offerCapacity(): void {
+    if (this.#link !== undefined) this.#deps.onCapacity();
+  }
+
+  #onPacketIdStored(): void {
+    const link = this.#link;
+    if (link !== undefined) {
+      for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
+      if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
+    }
+    if (link === undefined) this.#flight?.inflight.endMonitoring();
+    if (this.#resend.length > 0) this.#maybeRead();
+  }
+
+  #onReleased({ packetId }: Inflight): void {
+    if (this.#link !== undefined) sendPubrel(this.#link, packetId);
+  }
+
+  #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
+    const entry = this.#inflight.remove(packetId);
+    const assignment = entry?.assignment ?? entry?.monitored;
+    const owner = assignment?.owner ?? entry?.replay;
+    if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true) {
+      const isExact = entry.source === 'own' && entry.at ? this.#discard(entry.at) : !owner?.mayRepeat?.(entry.at);
+      if (!entry.isDropped) this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected', isExact });
+    }
+    if (owner) owner.settled(entry?.at, rejectionOf(reason, text));
+    else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
+    else if (entry !== undefined) this.#deps.onRetainedTaken();
+    if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();
+    this.#deps.onCapacity();
+  }
+
+  #send({ port }: DeliveryLink, sending: DurableSending): SendOutcome {
+    return sendPublish(port, sending, this.#deps.stats, this);
+  }
+
+  beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
+    assert(
+      this.#resend[0]?.isRestored ?? this.#resend.length === 0,
+      'resends must precede new messages [MQTT-4.6.0-1]',
+    );
+    const packetId = this.#window.begin(qos);
+    const source = sourceOf(at, assignment);
+    const stage = qos === 1 ? 'sent' : 'unsent';
+    const attempt = this.#attemptOf({ at, assignment }, qos);
+    const { topicName } = message;
+    const entry: Inflight = {
+      packetId,
+      qos,
+      source,
+      at,
+      message,
+      topicName,
+      terms,
+      assignment,
+      stage,
+      attempt,
+      step: 'fine',
+    };
+    if (source === 'own') entry.message = undefined; // can be reread from the log
+    this.#inflight.add(entry);
+    const link = this.#link;
+    assert(link, 'a handshake requires a connection');
+    if (this.#inflight.enqueue(entry, frame) === 'later') {
+      link.port.writeBuffer.expect(frame);
+      link.port.lineUp ??= (next) => {
+        for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
+      };
+      return 0; // queued without a topic alias, which could be overtaken
+    }
+    if (attempt === 'first') return packetId;
+    write(link, entry, frame);
+    return 0;
+  }
+
+  /**
+   * Returns whether a crashed broker may already have sent the message. A non-shared QoS 2 message always counts as a
+   * first attempt, because an earlier send would be recorded in the session log.
+   */
+  #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
+    const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
+    return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
+  }
+
+  #maybeRead(): void {
+    if (this.#start === 'scheduled' || this.#reader?.isReading === true || !this.#canRead()) return;
+    if (this.#window.quota >= IMMEDIATE_READ_QUOTA) {
+      this.#read();
+      return;
+    }
+    // Acks arrive in batches, so issue one read for all acks of this event-loop iteration.
+    this.#start = 'scheduled';
+    this.#deps.clock.setImmediate(() => {
+      this.#start = 'none';
+      if (this.#canRead()) this.#read();
+      else if (this.#flight?.window.isReserving) this.#offerCapacity();
+    });
+  }
+
+  #read(): void {
+    this.#reader ??= new ShardReader(this.#deps.reader, this);
+    this.#reader.start();
+  }
+
+  /** Returns whether there is something to resend or read, and the client can accept it. */
+  #canRead(): boolean {
+    if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
+    const hasWork =
+      this.#resend.length === 0 ? !this.isDeferred && this.#nextUnread() !== undefined : this.#canResend();
+    return hasWork && this.#window.quota > 0;
+  }
+
+  /** Returns whether the next resend can be sent, or the messages before it can be read. */
+  #canResend(): boolean {
+    const awaited = this.#awaitedResend('own');
+    if (awaited !== undefined && this.#positions.nextUpTo(awaited) === undefined) return false; // the backlog scan
+    // A message cannot be sent until its packet id is stored in the session log, nor pass one that waits for that.
+    return this.#resend[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#awaitedResend('group');
+  }
+
+  beforeReading(): Promise<void> | undefined {
+    const [first] = this.#resend;
+    if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
+    return this.#awaitedResend('own') ? undefined : this.#readAndResend(this.#link, first);
+  }
+
+  next(): UnreadRange | undefined {
+    if (!this.#canRead()) return undefined;
+    if (this.#resend.length === 0) return this.#nextUnread();
+    const awaited = this.#awaitedResend('own');
+    return awaited && this.#positions.nextUpTo(awaited);
+  }
+
+  endOfRange(range: UnreadRange): number | undefined {
+    return this.#link === undefined ? undefined : this.#positions.endOfRange(range);
+  }
+
+  moveTo(at: StoredAt): void {
+    this.#positions.moveTo(at);
+    // Progress is normally reported on an ack. Imported messages may have QoS 0 and get no ack, so report it here.
+    if (this.#positions.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
+  }
+
+  onIdle(): void {
+    if (this.#canRead())
+      this.#maybeRead(); // the client reconnected during the read
+    else this.#offerCapacity();
+  }
+
+  #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
+    const isAllowed = this.#deps.mayRead(port, topicName);
+    if (!isAllowed) this.#deps.stats.onRevoked(port.clientId, { client: port.clientId, topic: topicName });
+    return isAllowed;
+  }
+
+  async #readAndResend(link: DeliveryLink, entry: Inflight): Promise<void> {
+    const read = entry.message ?? (entry.at && (await this.#deps.reader.readAt(entry.at, this.consumer)));
+    if (this.#link === link && this.#resend[0] === entry) this.#resendFirst(link, entry, read); // else disconnected
+  }
+
+  /** The entry stays first in the list if the socket has no memory for it. */
+  #resendFirst(link: DeliveryLink, entry: Inflight, read: OutgoingMessage | 'deleted' | undefined): void {
+    const { at, packetId, qos } = entry;
+    const found = read === 'deleted' ? undefined : read;
+    if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
+    this.#resend.shift();
+    if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
+    this.#inflight.onResent(entry);
+    if (read === 'deleted' && at && !entry.isDropped)
+      this.#deps.reader.onSkipped(this.queue, { ...at, to: at.offset + 1 });
+    const mayRead =
+      found && (entry.isDropped ? this.#deps.mayRead(link.port, found.topicName) : this.#mayRead(link, found));
+    if (!mayRead) {
+      this.#abandon(entry); // deleted by retention, or the permission was revoked
+      return;
+    }
+    if (qos === 1 && found.isExpiredAt(expiryNow(this.#deps.clock, found))) {
+      // The count is an upper bound, because the client may have received the message.
+      if (!entry.isDropped) recordExpiry(found, this.#deps.stats, { client: this.queue, isExact: false });
+      this.#abandon(entry);
+      return;
+    }
+    const { message: asPublished, terms } = this.#asSent(found, entry, link);
+    const resent: Assignment = {
+      owner: NO_OWNER,
+      message: found,
+      terms,
+      at,
+      onDetach: 'keep',
+      monitoring: entry.monitoring,
+    };
+    if (entry.source === 'group' && entry.monitored === undefined && this.#deps.deadLetterWriter(resent)) {
+      found.own();
+      this.#inflight.monitor(entry, resent);
+    }
+    const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
+    if (message === undefined) this.#deps.stats.discards.record({ queue: this.queue, cause: 'hook' });
+    if (message === undefined || entry.earlyRejection !== undefined) {
+      this.#abandon(entry);
+      return;
+    }
+    message.ageTo(expiryNow(this.#deps.clock, message));
+    const frame = message.frame(shapeFor(link.port, { message, terms }, qos));
+    if (frame.bytes > link.port.maximumPacketSize) {
+      // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
+      this.#deps.stats.drop('tooLarge', { client: link.port.clientId, topic: found.topicName });
+      this.#deps.stats.discards.record({ queue: this.queue, cause: 'tooLarge' });
+      this.#abandon(entry);
+      return;
+    }
+    this.#window.spend();
+    link.port.writeBuffer.resendFrame(frame, packetId);
+    entry.topicName = found.topicName;
+    this.#repeatRetained(link, entry);
+  }
+
+  #repeatRetained({ port }: DeliveryLink, { followedBy }: Inflight): void {
+    if (followedBy === undefined) return;
+    const nowMs = expiryNow(this.#deps.clock, followedBy.message);
+    if (followedBy.message.isExpiredAt(nowMs)) return;
+    followedBy.message.ageTo(nowMs);
+    sendPublish(port, followedBy, this.#deps.stats);
+  }
+
+  /**
+   * Rebuilds a message that was sent before a restart, using the current subscriptions. An in-flight message is resent
+   * even if its subscription was removed [MQTT-3.10.4-3], and at QoS 2 even if it has expired. [MQTT-4.3.3-7]
+   */
+  #asSent(
+    found: OutgoingMessage,
+    entry: Inflight,
+    { port }: DeliveryLink,
+  ): { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant } {
+    const { source, at, qos } = entry;
+    const isRestored = source === 'group' && entry.terms === undefined;
+    const replayed = isRestored ? this.#deps.replayGrantFor(found) : undefined;
+    const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
+    const wasNumbered = (source === 'replay' || replayed !== undefined) && port.version === 5;
+    if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
+    return { message: withStreamOffset(found, at.offset, expiryNow(this.#deps.clock, found)), terms };
+  }
+
+  #grantForResend(message: OutgoingMessage, { source, at }: Inflight): SubscriptionGrant | undefined {
+    if (source === 'group') return this.#deps.groupGrantFor(message);
+    return at && source === 'own' ? this.#deps.grantFor(message, at) : undefined;
+  }
+
+  /**
+   * Abandons an in-flight message that cannot be resent. At QoS 2, the client may have received it and would treat the
+   * next message with that packet id as a duplicate. So the broker sends PUBREL as if PUBREC had arrived.
+   */
+  #abandon(entry: Inflight): void {
+    assert(entry.stage === 'sent', 'only a sent message can be abandoned');
+    if (entry.qos === 2) {
+      this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
+      this.onPubrec(entry.packetId, entry.earlyRejection?.code ?? ReasonCode.success, entry.earlyRejection?.text);
+    } else {
+      if (entry.source === 'own' && entry.at !== undefined) this.#discard(entry.at);
+      this.#settled(entry.packetId);
+    }
+  }
+
+  /**
+   * Handles a message read from the log. For an imported message, the read permission is checked here, because this
+   * broker never authorized a SUBSCRIBE for it.
+   */
+  offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
+    const link = this.#link;
+    const [first] = this.#resend;
+    if (link && first?.source === 'own' && first.at?.shard === at.shard && first.at.offset === at.offset) {
+      if (this.#canRead()) this.#resendFirst(link, first, message);
+      return this.#resend[0] === first ? 'refused' : 'taken';
+    }
+    if (this.#isBeyondLimit(at)) return 'refused';
+    const terms = this.#queuedGrant(message, at);
+    if (terms === undefined) return 'taken';
+    if (message.isExpiredAt(nowMs)) {
+      const isFinal = this.#discard(at);
+      const mayBeReceived = lowerQoS(message.qos, terms.qos) === 1 && this.#deps.mayHaveBeenSent(at);
+      recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: isFinal && !mayBeReceived });
+      return 'taken';
+    }
+    message.ageTo(nowMs);
+    const capacity = this.#precedesResend(at, 'own') ? this.#quota : this.capacity;
+    if (link === undefined || capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
+    if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
+    const outcome = this.#send(link, { message, terms, at, assignment: undefined });
+    if (outcome !== 'sent') this.#discard(at);
+    const { port } = link;
+    // sendPublish() has recorded the message of a suspended subscription.
+    if (outcome === 'withheld' && port.mayRead?.(message.topicName) === false && !port.isSuspended?.(message.topicName))
+      this.#deps.stats.onUnreadable(port, message.topicName, at);
+    return 'taken';
+  }
+
+  /** Keeps a restart from reading and recording a discarded message again. Returns whether that is possible. */
+  #discard(at: StoredAt): boolean {
+    this.#deps.onProgress(at.shard); // no ack may follow
+    return this.#flight?.inflight.discard(at, WINDOWS_DISCARDED_MAX * this.#deps.options.inflightMax) ?? true;
+  }
+
+  /** Returns the delivery options of an unread message, or undefined if it is not queued for this session. */
+  #queuedGrant(message: OutgoingMessage, at: StoredAt): SubscriptionGrant | undefined {
+    const terms = this.#flight?.inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
+    return terms !== undefined && (this.#isImported(at) || (terms.qos > 0 && message.qos > 0)) ? terms : undefined;
+  }
+
+  #isImported({ shard, offset }: StoredAt): boolean {
+    return shard === 0 && offset < (this.#deps.log.importedEnd ?? 0);
+  }
+}
+
+/** After PUBREC, the client has the message. */
+const isUnreceived = ({ stage }: Inflight): boolean => stage === 'unsent' || stage === 'sent';
+
+function write(
+  { port }: DeliveryLink,
+  { attempt, packetId }: Pick<Inflight, 'attempt' | 'packetId'>,
+  frame: PublishFrame,
+): void {
+  if (attempt === 'first') port.writeBuffer.writeFrame(frame, packetId);
+  else port.writeBuffer.resendFrame(frame, packetId);
+}

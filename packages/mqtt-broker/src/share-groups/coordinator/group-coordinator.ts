@@ -1,0 +1,830 @@
+// Coordinates shared subscriptions across the cluster. The oldest listed broker is the group coordinator. It dispatches
+// the messages of all share groups to their members on all brokers, except for the shards that it delegates to its
+// peers (shard-delegation.ts).
+//
+//   - QoS 1 and 2 messages for groups are stored, so the next coordinator resumes from the groups' cursors. The
+//     publisher's broker forwards QoS 0 messages to the coordinator (cluster-facade.ts).
+//   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
+//     If shards are delegated, it also reports them to all other brokers.
+//   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
+//     message that is acknowledged after SUBACK.
+//   - A group's cursor is deleted with its last member, unless a member may return: it has just migrated to a broker
+//     that has not reported it yet, or its session is on a stopped or unreachable broker. While that is possible, the
+//     cursor is kept, nothing is recorded as discarded, and the log is not trimmed.
+//   - Groups whose last member was on a failed coordinator are found through their stored names
+//     (stored-group-names.ts).
+//   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. If a group loses its last
+//     persistent member, it keeps its cursor until the other members have received the messages in the log.
+
+import { setMaxListeners } from 'node:events';
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import { StorageError } from '@robustmq/storage-adapter';
+import type { ClusterFacade } from '../../cluster/cluster-facade.js';
+import { type BrokerFrame, FrameType } from '../../cluster/inter-broker-wire-format.js';
+import type { LowWatermarks } from '../../cluster/low-watermarks.js';
+import { type PeerConnection, REACHABLE_MS } from '../../cluster/peer-connection.js';
+import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { type Consumer, type GroupMember, QUEUE_MEMBER } from '../../sessions/delivery/share-group-member.js';
+import type { SharedSubscription } from '../../sessions/routing/shared-group.js';
+import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
+import type { SessionIndex } from '../../sessions/state/subscription-index-types.js';
+import type { ClientRequestQueue } from '../../storage/metadata/client-request-queue.js';
+import type { AckedOffsetTracker } from '../dispatch/acked-offset-tracker.js';
+import { consumerOfGroup, type MessagePredicate, type ShareBacklog } from '../dispatch/share-backlog.js';
+import type { ShareDispatcher } from '../dispatch/share-dispatcher.js';
+import type { JobMemory } from '../jobs/job-memory.js';
+import type { GroupName } from '../jobs/share-groups.js';
+import type { ForwardedMessageDelivery } from '../members/forwarded-message-delivery.js';
+import type { MemberInboxes } from '../members/member-inboxes.js';
+import { MigratingMembers } from '../members/migrating-members.js';
+import { RemoteMembers } from '../members/remote-members.js';
+import {
+  decodeGroupUpdate,
+  decodeMembership,
+  decodeOutcome,
+  encodeGroupUpdate,
+  encodeMembership,
+  type GroupMembership,
+  type GroupUpdate,
+  type MemberLimits,
+} from '../members/share-group-frames.js';
+import type { HandoverRecord } from './handover-record.js';
+import type { JobRecovery } from './job-recovery.js';
+import type { MemoryBacklogStore } from './memory-backlog-store.js';
+import type { ShardDelegation } from './shard-delegation.js';
+import type { StoredGroupNames } from './stored-group-names.js';
+
+export interface GroupCoordinatorDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly options: { readonly tenant: string; readonly queuedBytesMax: number };
+  readonly jobMemory: JobMemory;
+  readonly cluster: ClusterFacade;
+  readonly lowWatermarks: LowWatermarks;
+  readonly index: SessionIndex;
+  readonly shares: ShareDispatcher;
+  readonly cursors: CursorCommitter;
+  readonly groupNames: StoredGroupNames;
+  readonly clientRequests: ClientRequestQueue;
+  readonly handoverRecord: HandoverRecord;
+  readonly memoryBacklogs: MemoryBacklogStore;
+  readonly jobs: JobRecovery;
+  readonly checkpoints: {
+    /** Loads the index checkpoints of stopped brokers. Never rejects. */
+    loadStopped(): Promise<void>;
+    /** Adds the backlog of a group that resumes at these cursors to the offline index. */
+    restoreGroup(backlog: ShareBacklog, cursors: readonly number[]): void;
+    /** Schedules a scan of the log from these cursors. */
+    scanFrom(cursors: readonly number[]): void;
+  };
+  readonly queues: {
+    /** Adds the groups of all declared queues to the index. Errors: MetaError. */
+    load(): Promise<void>;
+    /** Ensures their cursors. */
+    resume(): void;
+    lastChangeOf(name: GroupName, cursors: readonly number[]): FilterChange;
+    /** Selects the messages that earlier changes of the filter have deleted. */
+    deletedFrom(name: GroupName): MessagePredicate | undefined;
+  };
+  readonly forwarded: ForwardedMessageDelivery;
+  readonly inboxes: MemberInboxes;
+  readonly delegation: ShardDelegation;
+  /** Returns the offset up to which this broker has dispatched, by message shard. */
+  readonly ends: () => readonly number[];
+  /** Returns the highest log end known to this broker, by message shard. */
+  readonly knownEnds: () => readonly number[];
+  /** Resolves when this broker has dispatched up to the current log end. Errors: SESSION_ELSEWHERE, StorageError. */
+  readonly catchUp: () => Promise<void>;
+  /** Called after groups were taken over, because they may have queued messages. */
+  readonly onTaken: () => void;
+  /** Called before a backlog is deleted with its last member. */
+  readonly onDeleting: (backlog: ShareBacklog, cause: string) => void;
+  /** Called instead if members might have returned, once the backlog between these offsets is given up. */
+  readonly onAbandoned: (name: GroupName, backlog: AbandonedBacklog) => void;
+}
+
+/** Offsets are by shard. */
+export interface AbandonedBacklog {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  /** The number of messages outside the log. */
+  readonly inMemory: number;
+  /** Undefined if the last member vanished with its broker. */
+  readonly cause: string | undefined;
+}
+
+/** A change of a queue's filter moves the cursor of the new filter back, which invalidates its earlier progress. */
+export interface FilterChange {
+  /** 0 if the filter has never changed. Undefined if that is unknown. */
+  readonly id: number | undefined;
+  /** `pending`: the cursor may have yet to move. `passed`: it is beyond the log ends of the change. */
+  readonly stage: 'pending' | 'rewound' | 'passed';
+}
+
+/** Where a group restarts, and the messages outside the log that it delivers first. */
+interface GroupRestart {
+  readonly cursors: readonly number[];
+  readonly unlogged: readonly OutgoingMessage[];
+  /** The messages above the cursors that it skips. */
+  readonly settled?: AckedOffsetTracker | undefined;
+  readonly changeId?: number | undefined;
+}
+
+/** A member on this broker. */
+interface OwnMember {
+  readonly membership: GroupMembership;
+  readonly subscription: SharedSubscription<Consumer>;
+  /** Callbacks to run when the group's cursor is persisted. */
+  readonly waiters: (() => void)[];
+  /** Rejects the SUBSCRIBE of a new member while it waits for the group's cursor. */
+  refuse?: ((error: StorageError) => void) | undefined;
+  removalCause?: string;
+}
+
+const RETRY_MS = 20;
+/** How long a stopping coordinator waits for acknowledgements. Its successor adopts or redelivers the rest. */
+const UNACKNOWLEDGED_MS_MAX = 1_000;
+/** How long a stopping coordinator waits for the deletion of cursors. Its successor deletes the rest. */
+const DELETIONS_MS_MAX = 1_000;
+/** Maximum cursors deleted per review(). The rest are deleted in later reviews. */
+const DELETE_BATCH_SIZE = 256;
+
+export class GroupCoordinator {
+  readonly #deps: GroupCoordinatorDeps;
+  readonly #own = new Map<string, OwnMember>();
+  /** Remote members, by the epoch of their broker. */
+  readonly #remote = new Map<number, RemoteMembers>();
+  /** Groups whose cursor is being read or written. */
+  readonly #taking = new Map<string, Promise<void>>();
+  /** Groups that became empty since the last review and still have a stored cursor, by consumer name. */
+  #emptied = new Map<string, GroupName>();
+  #emptiedBefore: ReadonlyMap<string, GroupName> = new Map();
+  /** The empty groups whose backlog is neither resumed nor recorded as discarded, by consumer name. */
+  readonly #undecided = new Map<string, Omit<AbandonedBacklog, 'from' | 'inMemory'>>();
+  readonly #migrating: MigratingMembers;
+  /** The remote member that has last left a group, until the next update of limits. */
+  #lastLeft: GroupMember | undefined;
+  /** The groups without members whose last commit is in flight. */
+  readonly #releasing = new Set<string>();
+  #reviewedMs = Number.NEGATIVE_INFINITY;
+  /** Number of members that are waiting for their group's cursor to be persisted. */
+  #unconfirmed = 0;
+  /** The epoch of the coordinator. */
+  #coordinatorEpoch: number | undefined;
+  /** The epochs of the peers that get copies of the membership updates. */
+  #copiedTo: readonly number[] = [];
+  #begin = () => {};
+  /** Resolves when this broker becomes the coordinator or stops. */
+  readonly #begun = new Promise<void>((resolve) => {
+    this.#begin = resolve;
+  });
+  readonly #ended = new AbortController();
+  /** Number of remote members' subscriptions in the index. */
+  foreign = 0;
+
+  constructor(deps: GroupCoordinatorDeps) {
+    this.#deps = deps;
+    this.#migrating = new MigratingMembers(deps.clock);
+    deps.shares.isCoordinator = false;
+    setMaxListeners(0, this.#ended.signal); // one for each group that waits for its cursor
+  }
+
+  /**
+   * Registers a local member whose subscription is in the index. `known`: the session already had the subscription when
+   * it arrived on this broker. Resolves when the group's cursor is stored. Errors: StorageError.
+   */
+  register(name: GroupName, subscription: SharedSubscription<Consumer>, age: 'new' | 'known'): Promise<void> {
+    const { group, filter } = name;
+    const membership = { group, filter, clientId: subscription.session.clientId };
+    const key = keyOf(membership);
+    const member: OwnMember = { membership, subscription, waiters: [...(this.#own.get(key)?.waiters ?? [])] };
+    this.#own.set(key, member);
+    // The member is registered later, by restore() or by the session's next broker.
+    if (this.#coordinatorEpoch === undefined || this.#ended.signal.aborted) return Promise.resolve();
+    return new Promise<void>((resolve, reject) => {
+      if (age === 'new') member.refuse = reject;
+      if (this.#coordinatorEpoch === this.#deps.cluster.epoch) this.ensureCursor(name, age).then(resolve, reject);
+      else member.waiters.push(resolve);
+      this.#announceMember(member, age);
+    }).finally(() => {
+      member.refuse = undefined;
+    });
+  }
+
+  /** Called once SUBACK is queued. Queued messages may now be sent to the member. */
+  joined(name: GroupName): void {
+    const { index, shares } = this.#deps;
+    const group = shares.isCoordinator ? index.groupOf(name) : undefined;
+    const backlog = group === undefined ? shares.find(name) : shares.backlogOf(group);
+    backlog?.queue.onMembersChanged();
+    backlog?.wake();
+  }
+
+  /** Notes why a local member is about to be removed. */
+  explainRemoval(membership: GroupMembership, cause: string): void {
+    const member = this.#own.get(keyOf(membership));
+    if (member !== undefined) member.removalCause = cause;
+  }
+
+  left({ group, filter }: GroupName, session: Consumer): void {
+    const membership = { group, filter, clientId: session.clientId };
+    const member = this.#own.get(keyOf(membership));
+    if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
+    this.#own.delete(keyOf(membership));
+    for (const resolve of member?.waiters ?? []) resolve();
+    this.#sendUpdate({ is: 'left', ...membership, cause: member?.removalCause });
+    this.#deps.inboxes.onUnsubscribed(session);
+    if (session.isConnected)
+      this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#limitsOf(session) });
+    this.#onMemberRemoved(membership, member?.removalCause);
+    const rest = this.#deps.index.groupOf(membership);
+    if (rest !== undefined && this.#deps.shares.isCoordinator) this.#dropCursor(this.#deps.shares.backlogOf(rest));
+  }
+
+  onQueueRemoved(name: GroupName): void {
+    this.#forgetIfEmpty(name);
+  }
+
+  /**
+   * Restarts a group at the cursors that `choose` returns, and resolves when they are stored. Messages in flight are
+   * forgotten. Rejects if this broker stops first.
+   */
+  async moveCursor(name: GroupName, choose: (backlog: ShareBacklog) => GroupRestart): Promise<void> {
+    const { shares, cursors, delegation, checkpoints, queues, onTaken } = this.#deps;
+    this.#ended.signal.throwIfAborted();
+    const old = shares.find(name);
+    assert(old?.isDurable === true, 'only an existing cursor can be moved');
+    cursors.suspend(old);
+    await cursors.commit(old); // a commit in flight must not overwrite the new cursor
+    const restart = choose(old);
+    const places = [...restart.cursors];
+    const revoked = delegation.revoke(old);
+    shares.forget(name);
+    cursors.release(old);
+    const backlog = shares.backlogOf(old.group);
+    checkpoints.scanFrom(places);
+    backlog.becomeDurable(places, restart.settled);
+    backlog.changeId = restart.changeId;
+    backlog.isDeleted = queues.deletedFrom(name);
+    backlog.queue.restore(restart.unlogged);
+    await Promise.all([revoked, this.ensureCursor(name, 'known')]);
+    this.#ended.signal.throwIfAborted();
+    shares.wake(backlog);
+    onTaken();
+  }
+
+  /** Called when a consumer's channel has opened or is closing, or its permissions have changed. */
+  connected(consumer: Consumer): void {
+    if (this.#deps.index.groupsOf(consumer) === undefined) return;
+    this.#sendUpdate({ is: 'capacity', clientId: consumer.clientId, ...this.#limitsOf(consumer) });
+    this.#deps.shares.onMemberChanged(consumer);
+  }
+
+  /**
+   * Resumes the queues and the groups of restored sessions from their cursors, without a write. Call after all those
+   * sessions are loaded. Errors: StorageError, MetaError.
+   */
+  async restore(onProgress?: (text: string) => void): Promise<void> {
+    const { cluster, index, shares, cursors, queues } = this.#deps;
+    this.#coordinatorEpoch = cluster.epoch;
+    await Promise.all([this.#readHandover(), this.#deps.jobs.load()]);
+    const groups = [...index.sharedGroups()];
+    for (const [done, group] of groups.entries()) {
+      onProgress?.(`reading the cursors of share groups, ${done} of ${groups.length} so far`);
+      if (!shares.needsCursor(group)) continue;
+      const backlog = shares.backlogOf(group);
+      // A queue whose creation was interrupted starts at the log end.
+      if (index.groupsOf(QUEUE_MEMBER)?.has(group) && (await cursors.find(backlog.consumer)) === undefined) continue;
+      const places = await cursors.read(backlog.consumer, { beginnings: [] });
+      this.#resumeAt(backlog, places);
+      cursors.restored(backlog, places);
+      shares.wake(backlog);
+    }
+    shares.isCoordinator = true;
+    queues.resume();
+  }
+
+  #resumeAt(backlog: ShareBacklog, places: readonly number[]): void {
+    const { queues, checkpoints, handoverRecord, memoryBacklogs } = this.#deps;
+    this.#undecided.delete(backlog.consumer);
+    backlog.isDeleted = queues.deletedFrom(backlog.name);
+    backlog.queue.restore(memoryBacklogs.messagesOf(backlog.name));
+    const { id, stage } = queues.lastChangeOf(backlog.name, places);
+    if (stage === 'passed') checkpoints.restoreGroup(backlog, places);
+    else checkpoints.scanFrom(places);
+    const isCurrent = stage === 'passed' || handoverRecord.changeIdOf(backlog.name) === id;
+    backlog.becomeDurable(places, isCurrent ? handoverRecord.of(backlog.name) : undefined);
+    if (isCurrent || stage !== 'pending') backlog.changeId = id;
+    this.#deps.jobs.resume(backlog);
+  }
+
+  /** Yields the groups that have a cursor. */
+  *owners(): Generator<ShareBacklog> {
+    for (const backlog of this.#deps.shares.backlogs()) if (backlog.isDurable) yield backlog;
+  }
+
+  /** Returns whether a group may have a stored cursor although it is not among the owners(). */
+  isReleased(name: GroupName): boolean {
+    const consumer = consumerOfGroup(this.#deps.options.tenant, name);
+    return [this.#releasing, this.#emptied, this.#emptiedBefore, this.#taking].some((groups) => groups.has(consumer));
+  }
+
+  /**
+   * Records the groups' progress, and deletes the cursors of abandoned groups. A cursor is needed while the group has a
+   * member or a member may return.
+   */
+  review(): void {
+    const { clock, index, cluster, shares } = this.#deps;
+    this.#deps.handoverRecord.writeIfDue(this);
+    this.#deps.jobs.review(this);
+    void this.#deps.memoryBacklogs.saveAll([...this.owners()].filter(({ committedAt }) => committedAt !== undefined));
+    for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
+    if (this.#ended.signal.aborted) return; // an abandoned backlog would get no record
+    if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
+    this.#reviewedMs = clock.now();
+    const before = this.#emptiedBefore;
+    // Delete no cursor while group members may be missing. For example, a joining broker may still adopt the sessions
+    // of a former standalone broker.
+    if (!this.isSettled || cluster.listed.some(({ state }) => state === 'joining')) {
+      this.#emptied = new Map([...before, ...this.#emptied]);
+      this.#emptiedBefore = new Map();
+      return;
+    }
+    this.#emptiedBefore = this.#emptied;
+    this.#emptied = new Map();
+    let deleted = 0;
+    for (const [consumer, name] of before) {
+      const group = index.groupOf(name);
+      if (group !== undefined && (shares.needsCursor(group) || shares.backlogOf(group).isDurable)) continue;
+      if (deleted === DELETE_BATCH_SIZE || this.#taking.has(consumer)) {
+        this.#emptied.set(consumer, name);
+        continue;
+      }
+      deleted++;
+      this.#deleteCursor(consumer, name);
+    }
+  }
+
+  /** Handles a change of the broker list. */
+  onBrokersChanged(): void {
+    const { cluster, shares, delegation } = this.#deps;
+    delegation.onBrokersChanged();
+    this.#deps.forwarded.onBrokersChanged();
+    for (const [epoch, members] of this.#remote) {
+      if (cluster.isListed(epoch)) continue;
+      if (members.state !== 'ended') {
+        members.end();
+        for (const name of members.memberships('all')) shares.find(name)?.queue.onMembersChanged();
+        this.#withdraw(members, 'transient');
+      }
+      if (cluster.isRemembered(epoch)) continue; // its sessions may not be adopted yet
+      this.#withdraw(members, 'all');
+      this.#remote.delete(epoch);
+    }
+    if (this.#ended.signal.aborted) return;
+    if (delegation.isEnabled) this.#copyToNewPeers();
+    if (this.#coordinatorEpoch === cluster.firstListed) return;
+    this.#coordinatorEpoch = cluster.firstListed;
+    if (this.#coordinatorEpoch === cluster.epoch) void this.#takeOver();
+    else void this.#announceAll(this.#coordinatorEpoch);
+  }
+
+  /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
+  onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
+    if (type === FrameType.assignment || type === FrameType.volatileAssignment)
+      this.#deps.forwarded.onForwarded(content, from);
+    else if (type === FrameType.delegation) this.#deps.delegation.onFrame(content, from);
+    else if (type === FrameType.handover) this.#deps.forwarded.onHandover(content, from);
+    else if (type === FrameType.runningJob)
+      this.#deps.jobs.inherit(this.#deps.forwarded.onRunningJob(content, this.#membersOf(from)));
+    else if (type === FrameType.memberConfirmed) this.#onConfirmed(decodeMembership(content));
+    else if (type === FrameType.member) this.#onUpdate(decodeGroupUpdate(content), from);
+    else {
+      assert(type === FrameType.assignmentOutcome, 'unexpected share group frame type', type);
+      const { number, outcome } = decodeOutcome(content);
+      const member = this.#remote.get(from.epoch)?.onOutcome(number, outcome);
+      if (member !== undefined) this.#deps.shares.onCapacity(member);
+    }
+  }
+
+  /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
+  async close(): Promise<void> {
+    const { clock, shares, delegation, memoryBacklogs } = this.#deps;
+    this.#ended.abort();
+    shares.pause();
+    this.#begin(); // pending members must not block the shutdown
+    for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
+    for (const members of this.#remote.values()) if (this.#deps.cluster.allSupport('jobState')) members.handOver();
+    await delegation.close(this.#awaitAcks());
+    await this.#deps.jobs.close();
+    // The next coordinator would take a remaining cursor for an abandoned backlog.
+    await waitAtMost(clock, DELETIONS_MS_MAX, Promise.all(this.#taking.values()));
+    await memoryBacklogs.close([...this.owners()]);
+  }
+
+  async #awaitAcks(): Promise<void> {
+    const { clock, shares, cluster } = this.#deps;
+    const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
+    // Only remote members are still connected.
+    const isWaiting = () => cluster.listed.length > 1 && shares.hasAssigned;
+    while (isWaiting() && clock.now() < endMs) await pause(clock, RETRY_MS);
+  }
+
+  /**
+   * Whether all members of all groups are known. A member's session may have migrated to an unreachable peer, which
+   * cannot report it.
+   */
+  get isSettled(): boolean {
+    const { cluster } = this.#deps;
+    const isKnown = (epoch: number) => epoch === cluster.epoch || this.#remote.get(epoch)?.state === 'known';
+    return cluster.isSettled && cluster.unreachable.length === 0 && cluster.listed.every(({ epoch }) => isKnown(epoch));
+  }
+
+  /**
+   * Whether this broker knows the cursors of all groups. If it does not, trimming could remove a message that a group
+   * needs. False during shutdown, when cursors are no longer loaded for new members.
+   */
+  get hasAllCursors(): boolean {
+    const isOpen = !this.#ended.signal.aborted;
+    return isOpen && this.isSettled && this.#deps.shares.isCoordinator && this.#unconfirmed === 0;
+  }
+
+  /** Whether a member may return to an empty group, whose backlog then has only its stored cursor. */
+  get awaitsMembers(): boolean {
+    return this.#undecided.size > 0;
+  }
+
+  /** Takes over the cursors of all groups after the previous coordinator has stopped. */
+  async #takeOver(): Promise<void> {
+    const { clock, logger, cluster, shares, catchUp, queues, jobs, forwarded } = this.#deps;
+    const { signal } = this.#ended;
+    for (const job of forwarded.takeRunning()) jobs.inherit(job);
+    const load = async (): Promise<void> => {
+      while (cluster.isSettling && !signal.aborted) await pause(clock, RETRY_MS, signal);
+      signal.throwIfAborted();
+      await queues.load(); // a lagging watch could miss a queue, whose cursor would then be deleted
+      while (jobs.expectsReports && this.#awaitsReports && !signal.aborted) await pause(clock, RETRY_MS, signal);
+      await catchUp(); // advance past all group cursors
+      await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
+      signal.throwIfAborted();
+      await jobs.load();
+    };
+    const onRetry = (error: unknown): void =>
+      logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
+    await retryUntilAborted(load, { clock, delays: RETRY_MS, signal, onRetry });
+    if (signal.aborted) return;
+    shares.isCoordinator = true;
+    this.#begin();
+    queues.resume();
+    for (const { membership, waiters } of this.#own.values())
+      void this.ensureCursor(membership, 'known').then(() => {
+        for (const resolve of waiters.splice(0)) resolve();
+      });
+  }
+
+  /** Whether a peer may run jobs that it has neither reported nor aborted. An unreachable one is soon evicted. */
+  get #awaitsReports(): boolean {
+    const { cluster } = this.#deps;
+    return cluster.listed.some(
+      ({ epoch, state }) =>
+        epoch !== cluster.epoch && state !== 'joining' && this.#remote.get(epoch)?.state !== 'known',
+    );
+  }
+
+  /** Reads the state that the previous coordinator left. Errors: MetaError, StorageError. */
+  async #readHandover(): Promise<void> {
+    const { options, groupNames, handoverRecord, memoryBacklogs } = this.#deps;
+    await handoverRecord.load(this.#deps.ends());
+    await memoryBacklogs.load();
+    for (const name of await groupNames.read()) {
+      const consumer = consumerOfGroup(options.tenant, name);
+      this.#emptied.set(consumer, name);
+      this.#undecided.set(consumer, { to: this.#deps.knownEnds(), cause: undefined });
+    }
+  }
+
+  /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
+  async ensureCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
+    this.#unconfirmed++;
+    await this.#resolveCursor(name, age);
+    this.#unconfirmed--;
+    assert(this.#unconfirmed >= 0, 'a member must be confirmed only once');
+  }
+
+  /** Determines the group's cursor and stores it. A failed write is retried. */
+  async #resolveCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
+    const { index, shares, cursors, knownEnds } = this.#deps;
+    if (!shares.isCoordinator) await this.#begun;
+    const group = index.groupOf(name);
+    if (group === undefined || !shares.isCoordinator) return; // group gone, or broker stopping
+    if (!shares.needsCursor(group)) return;
+    const backlog = shares.backlogOf(group);
+    const { consumer } = backlog;
+    const earlier = this.#taking.get(consumer);
+    if (earlier !== undefined) {
+      await earlier;
+      await this.#resolveCursor(name, age); // that may have been an earlier group with this name
+      return;
+    }
+    if (cursors.committedOf(backlog) !== undefined) return;
+    // A stopping broker cannot record the earlier backlog, so it leaves that cursor to the next coordinator.
+    if (this.#ended.signal.aborted && this.#undecided.has(consumer)) return;
+    // A group that has only queued in memory so far needs no earlier messages from the log.
+    const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
+    if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
+    await this.#track(consumer, isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age));
+  }
+
+  /** A group's requests count as those of its first member. All empty groups count as one client. */
+  #inTurn<Result>(name: GroupName, request: () => Promise<Result>): Promise<Result> {
+    const { clientRequests, index } = this.#deps;
+    return clientRequests.run(index.groupOf(name)?.members[0]?.session.clientId ?? '', request);
+  }
+
+  /** Makes the members that join a group wait for an operation on its cursor. */
+  #track(consumer: string, operation: Promise<void>): Promise<void> {
+    const tracked = operation.finally(() => {
+      if (this.#taking.get(consumer) === tracked) this.#taking.delete(consumer);
+    });
+    this.#taking.set(consumer, tracked);
+    return tracked;
+  }
+
+  /** Resumes the group from its stored cursor, if it has one. */
+  async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
+    const { clock, logger, index, shares, cursors, lowWatermarks, ends, knownEnds, onTaken } = this.#deps;
+    const { signal } = this.#ended;
+    const since = age === 'new' ? knownEnds() : ends();
+    const resume = async (): Promise<void> => {
+      const places = (await this.#inTurn(name, () => cursors.find(consumer))) ?? since;
+      await lowWatermarks.lowerTo(places);
+      const group = index.groupOf(name); // the members may have changed
+      if (group === undefined) return;
+      const backlog = shares.backlogOf(group);
+      this.#resumeAt(backlog, places);
+      await this.#commitCursor(backlog);
+      shares.wake(backlog);
+      onTaken();
+    };
+    const onRetry = (error: unknown): void =>
+      logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot be resumed yet; retrying');
+    await retryUntilAborted(resume, { clock, delays: RETRY_MS, signal, onRetry });
+  }
+
+  /**
+   * Resolves when the cursor is stored, the group no longer needs one, or this broker stops. When an attempt fails, the
+   * SUBSCRIBE of each new local member is rejected. For a new remote member, the SUBSCRIBE times out instead.
+   */
+  async #commitCursor(backlog: ShareBacklog): Promise<void> {
+    const { clock, logger, shares, cursors, groupNames } = this.#deps;
+    const { signal } = this.#ended;
+    if (this.#undecided.has(backlog.consumer)) {
+      backlog.cursorState = 'suspended'; // a periodic commit would overwrite the cursor from which the count starts
+      await this.#abandon(backlog.consumer, backlog.name);
+      if (backlog.cursorState === 'suspended') backlog.cursorState = 'kept';
+    }
+    for (;;) {
+      try {
+        await this.#inTurn(backlog.name, async () => {
+          await groupNames.add(backlog.name);
+          await this.#deps.memoryBacklogs.save(backlog);
+          await cursors.commitAllShards(backlog);
+        });
+      } catch (error) {
+        logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be stored yet');
+      }
+      if (cursors.committedOf(backlog) !== undefined || backlog.cursorState === 'forgotten' || signal.aborted) return;
+      if (!shares.needsCursor(backlog.group)) return;
+      const error = new StorageError('UNAVAILABLE', 'the cursor of a shared subscription could not be stored');
+      for (const { session } of backlog.group.members)
+        this.#own.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
+      await pause(clock, RETRY_MS, signal);
+    }
+  }
+
+  #onMemberRemoved(membership: GroupMembership, cause: string | undefined): void {
+    const { index, shares, knownEnds, onDeleting } = this.#deps;
+    const backlog = shares.find(membership);
+    if (backlog !== undefined) this.#migrating.onRemoved(backlog.group, membership.clientId, cause);
+    if (backlog?.isDelegate === false && index.groupOf(membership) === undefined) {
+      if (this.#mayResume(backlog)) this.#undecided.set(backlog.consumer, { to: knownEnds(), cause });
+      else if (cause !== undefined) onDeleting(backlog, cause);
+    }
+    this.#forgetIfEmpty(membership);
+  }
+
+  /** Returns whether a member may return to a group that has no known member left. */
+  #mayResume({ isDurable, group }: ShareBacklog): boolean {
+    return isDurable && (!this.isSettled || this.#ended.signal.aborted || this.#migrating.hasAny(group));
+  }
+
+  /** Records an undecided backlog before its cursor is deleted or replaced. Never rejects. */
+  async #abandon(consumer: string, name: GroupName): Promise<void> {
+    const { clock, cursors, memoryBacklogs, onAbandoned } = this.#deps;
+    const undecided = this.#undecided.get(consumer);
+    if (undecided === undefined) return;
+    this.#undecided.delete(consumer);
+    const from = await retryUntilAborted(() => this.#inTurn(name, () => cursors.find(consumer)), {
+      clock,
+      delays: RETRY_MS,
+      signal: this.#ended.signal,
+    });
+    if (from !== undefined) onAbandoned(name, { ...undecided, from, inMemory: memoryBacklogs.messagesOf(name).length });
+  }
+
+  #forgetIfEmpty(name: GroupName): void {
+    const { index, shares, cursors, delegation, memoryBacklogs } = this.#deps;
+    const backlog = shares.find(name);
+    backlog?.queue.onMembersChanged();
+    if (backlog === undefined || index.groupOf(name) !== undefined) return;
+    const { consumer } = backlog;
+    const mayResume = !backlog.isDelegate && this.#mayResume(backlog);
+    if (mayResume) void memoryBacklogs.trySave(backlog);
+    const revoked = delegation.revoke(backlog);
+    shares.forget(name);
+    if (backlog.isDelegate || !backlog.isDurable) return;
+    if (!mayResume) {
+      cursors.release(backlog);
+      this.#deleteCursor(consumer, backlog.name, [revoked, this.#taking.get(consumer), cursors.commit(backlog)]);
+    } else if (revoked === undefined) void this.#releaseCursor(backlog);
+    else
+      void this.#track(
+        consumer,
+        revoked.then(() => this.#releaseCursor(backlog)),
+      );
+  }
+
+  /**
+   * Commits the cursor of a group that has no known member left. The cursor is not deleted yet, because the last member
+   * may have migrated to a peer that has not reported it.
+   */
+  async #releaseCursor(backlog: ShareBacklog): Promise<void> {
+    const { cursors, groupNames } = this.#deps;
+    groupNames.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
+    this.#releasing.add(backlog.consumer);
+    await cursors.commitAllShards(backlog);
+    this.#releasing.delete(backlog.consumer);
+    cursors.release(backlog);
+    this.#emptied.set(backlog.consumer, backlog.name);
+  }
+
+  /** Deletes the cursor of a group that no longer needs one, once its members have caught up with the log. */
+  #dropCursor(backlog: ShareBacklog): void {
+    const { shares, cursors } = this.#deps;
+    const { consumer, name, group } = backlog;
+    if (!backlog.isDurable || shares.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer)) return;
+    if (backlog.queue.hasUnloaded) return; // their payloads are only in the log
+    backlog.becomeVolatile();
+    cursors.release(backlog);
+    this.#deleteCursor(consumer, name);
+  }
+
+  /** Deletes a group's cursor after the `earlier` writes. Members that join meanwhile wait for the deletion. */
+  #deleteCursor(consumer: string, name: GroupName, earlier: readonly (Promise<unknown> | undefined)[] = []): void {
+    const { logger, cursors, groupNames, memoryBacklogs } = this.#deps;
+    const deleting = Promise.all([...earlier, this.#abandon(consumer, name)])
+      .then(() => memoryBacklogs.remove(name))
+      .then(() => this.#inTurn(name, () => cursors.remove(consumer).then(() => groupNames.remove(name))))
+      .catch((error: unknown) => {
+        this.#emptied.set(consumer, name);
+        const fields = { ...name, error: errorMessage(error) };
+        logger.warn(fields, 'the cursor of a share group could not be deleted; retrying');
+      });
+    void this.#track(consumer, deleting);
+  }
+
+  #membersOf(from: PeerConnection): RemoteMembers {
+    const { options, cluster } = this.#deps;
+    const members =
+      this.#remote.get(from.epoch) ??
+      new RemoteMembers(
+        from,
+        options.queuedBytesMax,
+        () => cluster.allSupport('deliveryDetails'),
+        this.#deps.jobMemory,
+      );
+    this.#remote.set(from.epoch, members);
+    return members;
+  }
+
+  #onUpdate(update: GroupUpdate, from: PeerConnection): void {
+    const { index, shares } = this.#deps;
+    const members = this.#membersOf(from);
+    if (update.is === 'all') members.state = 'known';
+    else if (update.is === 'capacity') {
+      const member = members.get(update.clientId);
+      if (member === undefined) return;
+      // Such an update follows each group that the client leaves, and must not visit all the others.
+      const isRoutine = member === this.#lastLeft && member.isOnlyRenumbered(update);
+      this.#lastLeft = undefined;
+      member.connected(update);
+      if (!isRoutine) shares.onMemberChanged(member);
+      if (update.capacity > 0) shares.onCapacity(member);
+    } else if (update.is === 'left') {
+      this.#lastLeft = members.get(update.clientId);
+      this.#remove(members, update, update.cause);
+    } else {
+      const { clientId, group, filter, lifetime, age } = update;
+      const { qos, retainAsPublished, subscriptionIdentifier } = update;
+      const member = members.open(clientId, lifetime);
+      member.connected(update);
+      member.groups.set(keyOf(update), { group, filter });
+      const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
+      if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
+      assert(this.foreign <= index.sharedSize, 'remote members must not exceed the total');
+      if (age === 'copy') {
+        if (!shares.isCoordinator) this.joined(update);
+        return;
+      }
+      void this.ensureCursor(update, age).then(() => {
+        if (!shares.isCoordinator) return;
+        if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
+        from.send(FrameType.memberConfirmed, encodeMembership(update));
+        this.joined(update);
+      });
+    }
+  }
+
+  /**
+   * Returns whether the group's cursor is stored for the next coordinator. A stopping broker may not have written it.
+   */
+  #hasCursor(name: GroupName): boolean {
+    const { index, shares, cursors } = this.#deps;
+    const group = index.groupOf(name);
+    return group !== undefined && cursors.committedOf(shares.backlogOf(group)) !== undefined;
+  }
+
+  #remove(members: RemoteMembers, membership: GroupMembership, cause?: string): void {
+    const { group, filter, clientId } = membership;
+    const member = members.get(clientId);
+    if (member === undefined || !this.#deps.index.removeShared({ group, filter }, member)) return;
+    this.foreign--;
+    assert(this.foreign >= 0, 'a member must leave a group only once');
+    member.groups.delete(keyOf(membership));
+    members.forget(member);
+    this.#onMemberRemoved(membership, cause);
+  }
+
+  #withdraw(members: RemoteMembers, whose: 'transient' | 'all'): void {
+    for (const membership of members.memberships(whose)) this.#remove(members, membership);
+  }
+
+  #onConfirmed(membership: GroupMembership): void {
+    for (const resolve of this.#own.get(keyOf(membership))?.waiters.splice(0) ?? []) resolve();
+  }
+
+  async #announceAll(coordinatorEpoch: number): Promise<void> {
+    await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) =>
+      this.#announceMember(member, 'known', [coordinatorEpoch]),
+    );
+    const peer = this.#deps.cluster.peerOf(coordinatorEpoch);
+    if (this.#coordinatorEpoch !== coordinatorEpoch || peer === undefined) return;
+    this.#deps.forwarded.reportRunning(peer);
+    this.#sendUpdate({ is: 'all' }, [coordinatorEpoch]);
+  }
+
+  #copyToNewPeers(): void {
+    const { clock, cluster } = this.#deps;
+    const epochs = cluster.listed
+      .map(({ epoch }) => epoch)
+      .filter((epoch) => epoch !== cluster.firstListed && cluster.peerOf(epoch));
+    const added = epochs.filter((epoch) => !this.#copiedTo.includes(epoch));
+    this.#copiedTo = epochs;
+    if (added.length > 0)
+      void forEachTimeSliced(clock, this.#own.values(), (member) => this.#announceMember(member, 'known', added));
+  }
+
+  #announceMember({ membership, subscription }: OwnMember, age: 'new' | 'known', to?: readonly number[]): void {
+    const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
+    const { lifetime } = session;
+    const terms = { qos, retainAsPublished, subscriptionIdentifier };
+    this.#sendUpdate({ is: 'joined', ...membership, age, lifetime, ...terms, ...this.#limitsOf(session) }, to);
+  }
+
+  /** Sends a membership update to those of the brokers that are peers. */
+  #sendUpdate(
+    update: GroupUpdate,
+    to: readonly (number | undefined)[] = [this.#coordinatorEpoch, ...this.#copiedTo],
+  ): void {
+    for (const epoch of to) {
+      const peer = epoch === undefined ? undefined : this.#deps.cluster.peerOf(epoch);
+      const isCopy = update.is === 'joined' && epoch !== this.#coordinatorEpoch;
+      peer?.send(FrameType.member, encodeGroupUpdate(isCopy ? { ...update, age: 'copy' } : update));
+    }
+  }
+
+  #limitsOf(session: Consumer): MemberLimits {
+    const inbox = this.#deps.cluster.admitsPeers ? this.#deps.inboxes.open(session) : undefined;
+    const { packetBytesMax, worker } = session;
+    return { capacity: inbox?.window ?? 0, connection: inbox?.connection, packetBytesMax, isWorker: worker && true };
+  }
+}
+
+// Names cannot contain a newline.
+const keyOf = ({ group, filter, clientId }: GroupMembership): string => `${group}/${filter}\n${clientId}`;

@@ -1,0 +1,104 @@
+// Hands the dead letters whose retry is requested to their queues. It runs on the group coordinator.
+//
+// A dead letter stays stored until its job is settled, so a crash, a failover or a change of the queue repeats the
+// retry and loses nothing.
+
+import { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { topicMatches } from '../../protocol/topic-filter.js';
+import type { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
+import type { ShareBacklog } from '../dispatch/share-backlog.js';
+import type { ShareDispatcher } from '../dispatch/share-dispatcher.js';
+import type { Reread } from '../jobs/group-message.js';
+import type { DeadLetterShard, LetterEntry } from './dead-letter-shard.js';
+
+export interface DeadLetterRetrierDeps {
+  readonly shard: DeadLetterShard;
+  readonly sharePolicies: ShareGroupPolicies;
+  readonly shares: Pick<ShareDispatcher, 'canResend' | 'find' | 'isCoordinator'>;
+}
+
+interface RetrierEvents {
+  readonly onSettled: () => void;
+  readonly onReadFailed: (error: unknown) => void;
+}
+
+/** The jobs that one queue has been given. */
+interface HandedOver {
+  /** An id leaves when its queue has closed, or when its dead letter is removed. */
+  readonly ids: Set<string>;
+  readonly settled: LetterEntry[];
+}
+
+/** The number of dead letters that one append changes. */
+export const BATCH_LETTERS = 2048;
+
+export class DeadLetterRetrier {
+  readonly #deps: DeadLetterRetrierDeps;
+  readonly #events: RetrierEvents;
+  readonly #queues = new Map<string, HandedOver>();
+
+  constructor(deps: DeadLetterRetrierDeps, events: RetrierEvents) {
+    this.#deps = deps;
+    this.#events = events;
+  }
+
+  /** Returns the number of retried jobs that the queue has been given. */
+  handedOver(queue: string): number {
+    return this.#queues.get(queue)?.ids.size ?? 0;
+  }
+
+  /**
+   * Removes the dead letters of the settled jobs, unless a job has failed again. Calls must not overlap. Errors:
+   * StorageError.
+   */
+  async removeSettled(): Promise<void> {
+    const { shard } = this.#deps;
+    for (const [queue, { ids, settled }] of this.#queues) {
+      for (let left = settled.length; left > 0; left -= BATCH_LETTERS) {
+        const batch = settled.slice(0, BATCH_LETTERS);
+        await shard.catchUp();
+        const isCurrent = ({ id, offset }: LetterEntry) => shard.queues.get(queue)?.all.get(id)?.offset === offset;
+        await shard.remove(queue, batch.filter(isCurrent));
+        await shard.catchUp();
+        for (const { id } of settled.splice(0, batch.length)) ids.delete(id);
+      }
+      if (ids.size === 0) this.#queues.delete(queue);
+    }
+  }
+
+  handOverAll(): void {
+    const { shard, sharePolicies, shares } = this.#deps;
+    for (const group of shard.queues.keys()) {
+      const filter = sharePolicies.queueFilterOf(group);
+      const backlog = filter === undefined ? undefined : shares.find({ group, filter });
+      if (backlog?.isDurable && shares.canResend(backlog.name)) this.handOver(backlog);
+    }
+  }
+
+  handOver({ name: { group, filter }, queue }: ShareBacklog): void {
+    const requested = this.#deps.shard.queues.get(group)?.requested;
+    const { ids, settled }: HandedOver = this.#queues.get(group) ?? { ids: new Set(), settled: [] };
+    if (requested === undefined || requested.size === ids.size) return;
+    this.#queues.set(group, { ids, settled });
+    for (const entry of requested.values()) {
+      if (!queue.acceptsLetters) return;
+      if (ids.has(entry.id) || !topicMatches(filter, entry.topicName)) continue;
+      ids.add(entry.id);
+      void queue.retryLetter({ ...entry, read: () => this.#read(entry) }).then((isSettled) => {
+        if (!isSettled) return void ids.delete(entry.id);
+        settled.push(entry);
+        this.#events.onSettled();
+      });
+    }
+  }
+
+  async #read(entry: LetterEntry): Promise<Reread> {
+    try {
+      const failed = (await this.#deps.shard.read([entry])).get(entry);
+      return failed === undefined ? 'absent' : new OutgoingMessage(failed.message, 0, 'chunk');
+    } catch (error) {
+      this.#events.onReadFailed(error);
+      return 'failed';
+    }
+  }
+}

@@ -1,0 +1,121 @@
+// Reads message shards page by page for one consumer, at the consumer's pace.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Timer } from '@robustmq/stdx/clock';
+import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { CachedPageReader } from './cached-page-reader.js';
+import type { StoredAt } from './message-position.js';
+import type { UnreadRange } from './unread-offset-tracker.js';
+
+/** A consumer of the log: a session, a share group, a replay, or the broker on behalf of all of them. */
+export interface LogConsumer {
+  /** The name to report if retention has deleted unread messages. */
+  readonly consumer: string;
+  /** The name under which those messages are recorded as discarded. Undefined if it reads for all queues. */
+  readonly queue?: string | undefined;
+  /** Whether it may take only a few messages at a time, so that the rest of a page is worth keeping. */
+  readonly keepsPage?: boolean;
+  /** Replaces the default size limit of a page. */
+  readonly pageBytes?: number;
+  /** Performs one step of the work that must precede reading. Returns undefined when none is left. */
+  readonly beforeReading?: () => Promise<void> | undefined;
+  /** Returns the next range to read, or undefined if the consumer is caught up or has no capacity. */
+  next(): UnreadRange | undefined;
+  /**
+   * Called when a page arrives. Returns the current end of the range, or undefined if the range is no longer needed.
+   */
+  endOfRange(range: UnreadRange): number | undefined;
+  /** Offers a message with its expiryNow(). On `refused`, reading stops, and resumes here on the next start(). */
+  offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused';
+  /** Called when everything before this position has been offered. */
+  moveTo(at: StoredAt): void;
+  /** Called when reading has stopped. May call start() again. */
+  readonly onIdle?: () => void;
+}
+
+const PAGE_RECORDS = 256;
+/** Pages per event-loop iteration. Decoding a page takes well under a millisecond. */
+const PAGES_PER_ITERATION = 8;
+const RETRY_MS = 1000;
+
+/** The log reader of one consumer, created when the consumer first lags. */
+export class ShardReader {
+  readonly #reader: CachedPageReader;
+  readonly #consumer: LogConsumer;
+  #state: 'idle' | 'reading' = 'idle';
+  #retry: Timer | undefined;
+
+  constructor(reader: CachedPageReader, consumer: LogConsumer) {
+    this.#reader = reader;
+    this.#consumer = consumer;
+  }
+
+  get isReading(): boolean {
+    return this.#state === 'reading';
+  }
+
+  /** Whether a read is running or a retry is scheduled. */
+  get isInFlight(): boolean {
+    return this.isReading || this.#retry !== undefined;
+  }
+
+  /** Reads until the consumer is caught up or has no capacity. Failures are logged and retried. */
+  start(): void {
+    if (this.#state === 'reading') return;
+    this.cancelRetry();
+    this.#state = 'reading';
+    this.#read().then(
+      () => this.#consumer.onIdle?.(),
+      (error: unknown) => {
+        this.#state = 'idle';
+        this.#reader.onFailed(this.#consumer.consumer, error);
+        this.#retry = this.#reader.clock.setTimer(RETRY_MS, () => this.start());
+      },
+    );
+  }
+
+  /** Cancels a scheduled retry. */
+  cancelRetry(): void {
+    this.#retry?.cancel();
+    this.#retry = undefined;
+  }
+
+  async #read(): Promise<void> {
+    for (let steps = 1; ; steps++) {
+      // Yield, so that a long scan with few matches does not block the event loop.
+      if (steps % PAGES_PER_ITERATION === 0) await new Promise<void>((go) => this.#reader.clock.setImmediate(go));
+      const before = this.#consumer.beforeReading?.();
+      if (before !== undefined) {
+        await before;
+        continue;
+      }
+      const range = this.#consumer.next();
+      // Go idle in the same tick as next() or a refusal, so that no start() call is missed.
+      if (range === undefined) this.#state = 'idle';
+      if (range === undefined || (await this.#readPage(range)) === 'refused') return;
+    }
+  }
+
+  async #readPage(range: UnreadRange): Promise<'taken' | 'refused'> {
+    const { shard, offset: from, to } = range;
+    assert(from < to, 'a range must not be empty');
+    const maxRecords = Math.min(PAGE_RECORDS, to - from);
+    const { consumer, pageBytes: maxBytes } = this.#consumer;
+    const page = await this.#reader.read(shard, { from, maxRecords, maxBytes, consumer });
+    const end = this.#consumer.endOfRange(range);
+    if (end === undefined) return 'taken';
+    if (page.isDeleted) this.#reader.onSkipped(this.#consumer.queue, { ...range, to: Math.min(page.next, end) });
+    if (page.isDeleted && this.#consumer.endOfRange(range) === undefined) return 'taken'; // the drop has moved it
+    for (const { offset, message } of page.messages) {
+      if (offset >= end) break;
+      const at = { shard, offset };
+      if (this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
+      if (this.#consumer.keepsPage) this.#reader.keep(this.#consumer.consumer, at, page);
+      this.#consumer.moveTo(at);
+      this.#state = 'idle';
+      return 'refused';
+    }
+    this.#consumer.moveTo({ shard, offset: Math.min(page.next, end) });
+    return 'taken';
+  }
+}

@@ -1,0 +1,145 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
+import { systemClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import type { ApplicationMessage } from '../../src/index.js';
+
+const untyped = (message: unknown) => message as ApplicationMessage;
+
+it.each([
+  [{ topicName: '', payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: 'a/#', payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: 'nul\0x', payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: 'bell\u0007', payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: 'half\ud800', payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: 'a/'.repeat(300), payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: '$delayed/x/a', payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ payload: '1' }, 'TOPIC_NAME_INVALID'],
+  [{ topicName: 'a', payload: '1', qos: 3 }, 'INVALID_OPTION'],
+  [{ topicName: 'a', payload: '1', retain: 1 }, 'INVALID_OPTION'],
+  [{ topicName: 'a', payload: { no: 'text' } }, 'INVALID_OPTION'],
+  [{ topicName: 'a' }, 'INVALID_OPTION'],
+  [{ topicName: 'a', payload: '1', messageExpiryInterval: -1 }, 'INVALID_OPTION'],
+  [{ topicName: 'a', payload: '1', properties: { responseTopic: 'a/#' } }, 'INVALID_OPTION'],
+  ['a', 'INVALID_OPTION'],
+])('publish(%j) is rejected with %s, and nothing is delivered', async (message, code) => {
+  await using broker = await TestBroker.start({});
+  const watcher = await broker.connect();
+  await watcher.subscribe('#');
+  await expect(broker.broker.publish(untyped(message))).rejects.toMatchObject({ code });
+  await broker.idle();
+  expect(watcher.take()).toEqual([]);
+  expect(broker.broker.stats.retainedMessages).toBe(0);
+});
+
+it.each(['', 'a/#/b', 'a+', 'nul\0', '$share/group/a'])(
+  'subscribe(%j) receives nothing, and logs a warning',
+  async (topicFilter) => {
+    const warn = jest.fn();
+    await using broker = await TestBroker.start({ logger: { ...nullLogger, warn } });
+    const heard = jest.fn();
+    const stop = broker.broker.subscribe(topicFilter, heard);
+    await broker.broker.publish({ topicName: 'a', payload: '1' });
+    expect(heard).not.toHaveBeenCalled();
+    stop();
+    const [fields, line] = warn.mock.calls.at(-1) ?? [];
+    expect(line).toMatch(/^subscribe\(\) was called with an invalid argument/);
+    expect(fields).toMatchObject({ error: expect.stringContaining(`subscribe(${JSON.stringify(topicFilter)}): `) });
+  },
+);
+
+it('subscribe() is rejected without a topic filter', async () => {
+  await using broker = await TestBroker.start({});
+  const subscribe = () => broker.broker.subscribe(undefined as unknown as string, () => {}); // as JavaScript may call it
+  expect(subscribe).toThrow(expect.objectContaining({ code: 'TOPIC_FILTER_INVALID' }));
+});
+
+it('A rejected message is logged, and does not crash an application that ignores the promise', async () => {
+  const warn = jest.fn();
+  await using broker = await TestBroker.start({ logger: { ...nullLogger, warn } });
+  const unhandled = jest.fn();
+  process.on('unhandledRejection', unhandled);
+  try {
+    void broker.broker.publish({ topicName: 'devices/a#', payload: '1' });
+    await new Promise((resolve) => setImmediate(resolve)); // Node reports rejections after the microtasks
+    expect(unhandled).not.toHaveBeenCalled();
+  } finally {
+    process.off('unhandledRejection', unhandled);
+  }
+  const error = expect.stringMatching(/^publish\(\) to "devices\/a#": /);
+  expect(warn).toHaveBeenCalledWith({ error, times: 1 }, expect.stringMatching(/^publish\(\) was called with/));
+});
+
+it('null is an absent value', async () => {
+  await using broker = await TestBroker.start({});
+  const watcher = await broker.connect();
+  await watcher.subscribe('a');
+  const given = { qos: null, retain: null, properties: null, messageExpiryInterval: null };
+  await broker.broker.publish(untyped({ topicName: 'a', payload: '1', ...given }));
+  expect(await watcher.receive('publish')).toMatchObject({ qos: 0, retain: false });
+});
+
+it('Messages have defaults, and payloads may be text or bytes', async () => {
+  await using broker = await TestBroker.start({});
+  const watcher = await broker.connect();
+  await watcher.subscribe('#', { qos: 2 });
+  for (const payload of ['ü', new Uint8Array([0xc3, 0xbc]), Buffer.from('ü')]) {
+    await broker.broker.publish({ topicName: 'a', payload });
+    const message = await watcher.receive('publish');
+    expect([message.payload.toString(), message.qos, message.retain]).toEqual(['ü', 0, false]);
+  }
+});
+
+describe('After close()', () => {
+  /** Returns a closed broker with an offline session. */
+  async function closedBroker(options: TestBrokerOptions = {}) {
+    const lines: unknown[] = [];
+    const logger = { ...nullLogger, warn: (line: unknown) => lines.push(line) };
+    const broker = await TestBroker.start({ ...options, logger });
+    const session = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
+    const reader = await broker.connect(session);
+    await reader.subscribe('kept/#', { qos: 1 });
+    await broker.close();
+    return { broker, session, lines };
+  }
+
+  it('publish() resolves, and storage that is still open persists the message for the next start', async () => {
+    const { broker, session, lines } = await closedBroker();
+    await broker.broker.publish({ topicName: 'kept/0', payload: 'not heard' });
+    await broker.broker.publish({ topicName: 'kept/1', payload: 'late', qos: 1 });
+    await broker.broker.publish({ topicName: 'state', payload: 'down', qos: 1, retain: true });
+    expect(lines).toEqual([expect.stringMatching(/^publish\(\) was called after close\(\)/)]);
+    await broker.restart();
+    const reader = await broker.connect(session);
+    expect(String((await reader.receive('publish')).payload)).toBe('late');
+    await reader.subscribe('state');
+    expect(String((await reader.receive('publish')).payload)).toBe('down');
+    await broker.close();
+  });
+
+  it('a message that cannot be stored is rejected, without an unhandled rejection', async () => {
+    const storage = new MemoryShardStorage({ clock: systemClock });
+    Object.assign(storage, { capabilities: { ...storage.capabilities, durability: 'single-fsync' } });
+    const { broker } = await closedBroker({ storage });
+    await storage.close();
+    void broker.broker.publish({ topicName: 'kept/1', payload: 'lost', qos: 1 }); // jest fails a test with an unhandled rejection
+    await broker.broker.publish({ topicName: 'kept/1', payload: 'fleeting' });
+    await expect(broker.broker.publish({ topicName: 'kept/1', payload: 'lost', qos: 1 })).rejects.toMatchObject({
+      code: 'ENGINE_CLOSED',
+      message: expect.stringContaining('the storage is closed'),
+    });
+  });
+
+  it('nothing needs to be stored if the broker kept its messages in memory', async () => {
+    const { broker } = await closedBroker();
+    await broker.storage.close();
+    await broker.broker.publish({ topicName: 'kept/1', payload: '1', qos: 1, retain: true });
+  });
+
+  it('subscribe() does not throw', async () => {
+    const { broker, lines } = await closedBroker();
+    broker.broker.subscribe('a', () => {})();
+    expect(lines).toEqual([expect.stringMatching(/^subscribe\(\) was called after close\(\)/)]);
+  });
+});

@@ -1,0 +1,61 @@
+// A memory alarm refuses new state, but destroys none.
+
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { Cluster, type Life } from '../support/cluster-fixture.js';
+import { durable, will } from '../support/engine-fixture.js';
+
+let cluster: Cluster;
+let broker: Life;
+beforeEach(async () => {
+  cluster = new Cluster();
+  broker = await cluster.start(1);
+});
+afterEach(() => cluster.close());
+
+it.each([
+  ['high', 4, 1, 1000],
+  ['critical', 5, 0, 1000],
+  ['critical', 5, 1, 2],
+] as const)('at %s, an update by version %d at QoS %d leaves %d bytes retained', async (level, version, qos, bytes) => {
+  const client = await cluster.connect(broker, { clientId: 'c', version });
+  client.publish('known', 'on', { retain: true });
+  await cluster.pass(100);
+  cluster.memoryPressure.set(1, level);
+  for (const topic of ['known', 'new']) client.publish(topic, 'x'.repeat(1000), { retain: true, qos });
+  await cluster.pass(100);
+  cluster.memoryPressure.clear();
+  client.subscribe('+');
+  await cluster.pass(100);
+  expect(client.received.map(({ topic, payload }) => [topic, payload.length])).toEqual([['known', bytes]]);
+});
+
+it.each([1, 2])('Clean Start on node %d replaces a session with one of the same size', async (node) => {
+  const target = node === 1 ? broker : await cluster.start(node);
+  const device = durable('device', { cleanStart: true });
+  (await cluster.connect(broker, device)).subscribe('commands');
+  await cluster.pass(100);
+  cluster.memoryPressure.set(1, 'high').set(2, 'high');
+  const back = await cluster.connect(target, device);
+  for (const filter of ['commands', 'more']) back.subscribe(filter);
+  await cluster.pass(100);
+  const subacks = back.log.filter((line) => line.startsWith('suback')).sort();
+  expect(subacks.map((line) => line.endsWith('97'))).toEqual([false, true]);
+  await expect(cluster.connect(target, { ...device, clientId: 'new' })).rejects.toThrow('low on memory');
+});
+
+it.each(['high', 'critical'] as const)('at %s, bridges, wills and due delayed messages are retained', async (level) => {
+  const reader = await cluster.connect(broker, { clientId: 'reader' });
+  const device = await cluster.connect(broker, { clientId: 'device', will: { ...will('will'), retain: true } });
+  device.publish('due', 'due', { retain: true, terms: { delaySeconds: 1 } });
+  await cluster.pass(100);
+  cluster.memoryPressure.set(1, level);
+  const bridge = await cluster.connect(broker, durable('$bridge/cloud', { version: 5 }));
+  bridge.publish('in/new', 'bridged', { retain: true, qos: 1 });
+  device.publish('new', 'refused', { retain: true, qos: 1 });
+  await cluster.during(device.drop());
+  for (let i = 0; i < 10; i++) await cluster.pass(250);
+  cluster.memoryPressure.clear();
+  reader.subscribe('#');
+  await cluster.pass(100);
+  expect(reader.payloads.toSorted()).toEqual(['bridged', 'due', 'will']);
+});

@@ -1,0 +1,21 @@
+// [alone: a large load]
+
+import { expect, it } from '@jest/globals';
+import { TestBroker } from '../../src/testing/index.js';
+
+it('A message that is too large for a batch in only one protocol version reaches every subscriber once', async () => {
+  await using broker = await TestBroker.start({});
+  const versions = [4, 4, 4, 4, 5, 5, 5, 5] as const; // enough for a batch
+  const readers = await Promise.all(versions.map((version) => broker.connect({ version })));
+  for (const reader of readers) await reader.subscribe('t');
+  const writer = await broker.connect();
+  const userProperties = [['reason', 'x'.repeat(5000)]] as const; // MQTT 3.1.1 has none
+  writer.publish({ topicName: 't', payload: 'large', properties: { userProperties } });
+  writer.publish({ topicName: 't', payload: 'small' });
+  await broker.idle();
+  const payloads = readers.map((reader) =>
+    reader.take().map((packet) => (packet.type === 'publish' ? String(packet.payload) : packet.type)),
+  );
+  expect(payloads).toEqual(versions.map(() => ['large', 'small']));
+  expect(broker.broker.stats.messagesDelivered).toBe(2 * versions.length);
+});

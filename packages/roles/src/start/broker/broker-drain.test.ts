@@ -1,0 +1,75 @@
+import { describe, expect, it } from '@jest/globals';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import { Health, loadConfig } from '@robustmq/node-runtime';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import type { Node } from '../../node/node.js';
+import { BrokerDrain } from './broker-drain.js';
+
+it('a drained node accepts clients again when no other node does', async () => {
+  const clock = new ManualClock();
+  const health = new Health({ checks: [], clock });
+  const cluster = { drain_delay_seconds: 5, drain_seconds: 10 };
+  // it reads nothing else
+  const node = { config: { node_id: 1, mqtt: { cluster } }, clock, log: nullLogger, health } as unknown as Node;
+  const fake = { hasAvailablePeer: true, served: 0, drain: async () => {}, close: async () => {} };
+  const serve = async () => {
+    fake.served++;
+  };
+  const broker = Object.assign(fake, { serve });
+  const shared = new BrokerDrain(
+    { ...node, context: { stopSignal: new AbortController().signal } } as unknown as Node,
+    broker as unknown as RunningBroker,
+  );
+  const pass = async (seconds: number) => {
+    for (let i = 0; i < seconds; i++) {
+      clock.advance(1000);
+      await new Promise(setImmediate);
+    }
+  };
+
+  await shared.follow({ kind: 'drain' });
+  await pass(10);
+  broker.hasAvailablePeer = false;
+  await pass(1);
+  expect([broker.served, health.standsBy]).toEqual([0, expect.stringContaining('drained')]);
+  await pass(1);
+  expect([broker.served, health.standsBy]).toEqual([1, undefined]);
+  await pass(10);
+  expect([broker.served, clock.pendingTimers]).toEqual([1, 0]);
+  await shared[Symbol.asyncDispose]();
+});
+
+describe('The clients of a node move to its peers', () => {
+  const setUp = (stopSignal: AbortSignal, set: readonly string[] = []) => {
+    const clock = new ManualClock();
+    const health = new Health({ checks: [], clock });
+    const { config } = loadConfig({ set });
+    const context = { stopSignal, shutdownRequested: async () => ({ kind: 'signal', signal: 'SIGTERM' }) };
+    const node = { config, clock, log: nullLogger, health, context } as unknown as Node; // it reads nothing else
+    const done: unknown[] = [];
+    const broker = {
+      hasAvailablePeer: true,
+      connectionCount: 1,
+      drain: async (times: object) => done.push(['drain', health.standsBy !== undefined, times]),
+      close: async () => done.push('close'),
+    };
+    return { done, shared: new BrokerDrain(node, broker as unknown as RunningBroker) };
+  };
+
+  it('when it is drained, and load balancers are notified before its ports close', async () => {
+    const { done, shared } = setUp(new AbortController().signal);
+    await shared.follow({ kind: 'drain' });
+    expect(done).toEqual([['drain', true, { delayMs: 5_000, durationMs: 10_000 }]]);
+    await shared[Symbol.asyncDispose]();
+  });
+
+  it.each([
+    [[], { delayMs: 5_000, durationMs: 10_000 }],
+    [['shutdown.deadline_ms=10000'], { delayMs: 2_500, durationMs: 5_000 }],
+  ])('before it stops, within the shutdown timeout: %j', async (set, times) => {
+    const { done, shared } = setUp(AbortSignal.abort(), set);
+    await shared[Symbol.asyncDispose]();
+    expect(done).toEqual([['drain', false, times], 'close']);
+  });
+});

@@ -1,0 +1,199 @@
+// Creates the broker of a node from its configuration.
+
+import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import { optionsFromSettings } from '@robustmq/mqtt-broker/internal';
+import { type Config, enabledListeners, formatAddress, listenError, RuntimeError } from '@robustmq/node-runtime';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { isMultiNode } from '../../broker-election/broker-mode.js';
+import { writeServerFile } from '../../data-directory/server-address-file.js';
+import { addressesOf, type RunningBridges } from '../../node/broker-instance.js';
+import type { Reloadable } from '../../node/config-reload.js';
+import { addressKeyOf } from '../../node/describe-listeners.js';
+import type { Node } from '../../node/node.js';
+import { withAllTakenPorts } from '../../node/port-conflicts.js';
+import { namesIn, tableOf } from '../../settings/contested-settings.js';
+import { enforcedRules } from '../../settings/node-settings.js';
+import { claimsOf } from '../../settings/pending-access.js';
+import type { SettingAgreement } from '../../settings/setting-agreement.js';
+import { recordStandbyBridges } from '../bridges/bridge-records.js';
+import { hasBridgeQueues, prepareBridges, startBridgeRole } from '../bridges/bridge-role.js';
+import { brokerOptions, connectionLimit } from '../configuration/broker-options.js';
+import { reportWarnings } from '../configuration/configuration-warnings.js';
+import { configuredQuotas } from '../configuration/configured-quotas.js';
+import { startPlugins } from '../configuration/plugins.js';
+import { configuredQueues, effectiveStreams, mayHaveDeliveryLimit } from '../configuration/queues-and-streams.js';
+import { planBrokerReload } from '../configuration/reload-plan.js';
+import { SharedSettings } from '../configuration/shared-settings.js';
+import { isStored, queuesKeeping } from '../configuration/stored-tables.js';
+import { startKafkaRole } from '../listeners/kafka-role.js';
+import { monitorClients, startListenerProcesses } from '../listeners/listener-processes.js';
+import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
+import { startNodeBroker } from './start-node-broker.js';
+
+/** Runs the broker that the settings describe, and resolves when it serves clients. */
+export function serveClients(
+  node: Node,
+  { rpc, meta, registration, journal }: Pick<BrokerLifecycleDeps, 'rpc' | 'meta' | 'registration' | 'journal'>,
+): Promise<void> {
+  const { facts, context } = node;
+  const { cluster } = registration;
+  const settings = new SharedSettings(node, { meta: meta.client, cluster });
+  cluster.onReview(() => settings.review());
+  facts.sharedSettings = settings;
+  void settings.follow(AbortSignal.any([context.stopSignal, node.recoveryRequested]));
+  node.reloader.planWith((request) => planBrokerReload(node, request, meta.client));
+  // A standby only records reloaded settings; the broker applies them when it starts.
+  const standbyReload: Reloadable = {
+    apply: async (next, { source, own }) => {
+      await settings.announce(next, source, own);
+      await recordStandbyBridges(node, next, meta.client);
+    },
+  };
+  const startBroker = (_node: Node, deps: BrokerRoleDeps, signal: AbortSignal) =>
+    startBrokerRole(node, { ...deps, shared: settings }, signal);
+  return runBrokers(node, { rpc, meta, registration, journal, standbyReload, settings, startBroker });
+}
+
+/** Starts the broker of a server, with its listener processes, plug-ins, Kafka listeners and bridges. */
+async function startBrokerRole(
+  node: Node,
+  role: BrokerRoleDeps & { readonly shared: SharedSettings },
+  signal: AbortSignal,
+): Promise<AsyncDisposable> {
+  const { app, loaded, config, clock, log } = node;
+  const { instance, claim, meta, cluster, shared } = role;
+  const { prng, metrics, addresses } = instance;
+  const { memory } = node;
+  const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
+  const kept = shared.keepAtStart(config);
+  const bridgeDeps = { instance, meta: meta.client, cluster, prng, hasPeers, keptAtStart: kept };
+  const own = brokerOptions({ app, loaded, config }, await hasBridgeQueues(config, meta.client));
+  const queues = await queuesKeeping(config, kept, meta.client);
+  const limits = { ...own.limits, connectionsMax: connectionLimit(loaded, log) };
+  const logger = log.child({ part: 'broker' });
+  const processes = await startListenerProcesses(config, { clock, logger, metrics }, memory); // they start while sessions are recovered
+  const settings = shared.agreementFor(config);
+  const { accessDifferences, retention } = settings.initial;
+  const options = { ...own, limits, engine: { ...own.engine, ...retention, queues } };
+  const deps = {
+    accessDifferences,
+    onWarnings: await reportWarnings(node, instance),
+    socketCapacity: memory && monitorClients(memory, node.facts),
+    timestampSource: hasPeers ? 'several machines' : 'this machine',
+    beforeListening: async (broker: RunningBroker) => {
+      settings.attach(broker);
+      await prepareBridges(node, config, { ...bridgeDeps, broker });
+      await shared.onWritten(config, (table) => isStored(table, { config, kept }, { broker, meta: meta.client }));
+      await startPlugins(node, broker);
+    },
+    ...(processes && { openListener: processes.open, onClosed: () => processes.close() }),
+  } as const;
+  let kafka: AsyncDisposable | undefined;
+  const onListening = async (broker: RunningBroker) => {
+    kafka = await startKafkaRole(node, { instance, broker, meta: meta.client });
+    signal.throwIfAborted();
+    for (const [index, listener] of enabledListeners(config.mqtt.listeners).entries())
+      addresses.set(addressKeyOf(listener), formatAddress(broker.addresses[index] ?? listener.bind));
+    // Write server.json before the node reports that it is ready, so that commands can find its addresses.
+    if (node.facts.lifecycle === undefined) await writeServerFile(node, addressesOf(node));
+    return { settings, processes };
+  };
+  const onServing = async (broker: RunningBroker) => {
+    const bridges = await startBridgeRole(node, config, { ...bridgeDeps, broker });
+    instance.bridges = bridges;
+    const apply = reconfigurer(node, { broker, settings, shared, bridges }, { claim, meta });
+    await node.reloader.attach(instance.reloadable, apply, loaded);
+    shared.onServing(async ({ settled, contested }) => {
+      if (namesIn('queues', settled).length > 0) {
+        const entries = await queuesKeeping(node.config, contested, meta.client);
+        await broker.admin.shareGroups.prepare([], entries)();
+      }
+      const agreed = settled.map(tableOf).filter((table) => !contested.includes(`${table}.out`));
+      await bridges.restoreRoutes(node.config, namesIn('bridges', agreed));
+    });
+  };
+  const started = await startNodeBroker(node, role, { options, deps, onListening, onServing }, signal).catch(
+    async (error: unknown) => {
+      await kafka?.[Symbol.asyncDispose]();
+      await processes?.close();
+      throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
+    },
+  );
+  return {
+    // The bridges close first, so that their messages in flight are acknowledged or stay queued for the next owner.
+    [Symbol.asyncDispose]: async () => {
+      if (kafka !== undefined) await kafka[Symbol.asyncDispose]();
+      await instance.bridges?.[Symbol.asyncDispose]();
+      await started[Symbol.asyncDispose]();
+    },
+  };
+}
+
+/** How long a reload waits for storage to accept a new size limit. If storage is down, the limit takes effect later. */
+const RETENTION_MS_MAX = 5_000;
+
+interface ReconfiguredParts {
+  readonly broker: RunningBroker;
+  readonly settings: SettingAgreement;
+  readonly shared: SharedSettings;
+  readonly bridges: RunningBridges;
+}
+
+/** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
+function reconfigurer(
+  node: Node,
+  { broker, settings, shared, bridges }: ReconfiguredParts,
+  { claim, meta }: Pick<BrokerRoleDeps, 'claim' | 'meta'>,
+) {
+  const { config, clock, context } = node;
+  let current = config;
+  let hadQueues: boolean | undefined;
+  const setStreams = async () => {
+    const hasQueues = await hasBridgeQueues(current, meta.client, broker);
+    if (hasQueues !== hadQueues) await broker.streams.set(effectiveStreams(current, hasQueues));
+    hadQueues = hasQueues;
+  };
+  const poll = async () => {
+    using linked = new LinkedAbortController(claim.lost, context.stopSignal);
+    const { signal } = linked;
+    for (; !signal.aborted; await pause(clock, 1000, signal, 'aligned'))
+      if (broker.streams.status.pending) await setStreams();
+  };
+  if (claim.join) poll().catch(() => {}); // a reload reports it
+  return async (reloaded: Config): Promise<void> => {
+    const { topics } = reloaded.mqtt;
+    const { rules, default: aclDefault, previous: previousRules } = enforcedRules(reloaded);
+    const { limits } = optionsFromSettings(reloaded);
+    const claims = claimsOf(reloaded.mqtt.auth);
+    const retentionApplied = settings.update(shared.announcedAs(reloaded));
+    await broker.reconfigure({ rules, aclDefault, previousRules, claims, limits, quotas: configuredQuotas(reloaded) });
+    current = reloaded;
+    hadQueues = undefined;
+    await waitAtMost(clock, RETENTION_MS_MAX, retentionApplied);
+    broker.admin.silence.configure(topics.watch);
+    // Set the streams before a queue gets a delivery limit. Otherwise the queue would briefly use the default
+    // dead-letter stream, whose retention may be lower than the configured one.
+    if (mayHaveDeliveryLimit(reloaded)) await setStreams();
+    await broker.admin.shareGroups.prepare([], configuredQueues(reloaded))();
+    await setStreams();
+    await broker.publisherShards.set(reloaded.mqtt.cluster.message_shards);
+    await bridges.apply(reloaded); // after the streams, from which a new bridge reads
+    await shared.onWritten(reloaded, (table) => isStored(table, { config: reloaded }, { broker, meta: meta.client }));
+    await setStreams(); // the last queue may have gone
+  };
+}
+
+/** Adds the name of the setting to an error about an address that cannot be bound. */
+function withSettingName(error: unknown, { mqtt }: Config): unknown {
+  if (!(error instanceof MqttError) || error.code !== 'ADDRESS_IN_USE') return error;
+  for (const { name, bind } of enabledListeners(mqtt.listeners).toReversed()) {
+    if (!error.message.includes(` ${formatAddress(bind)}:`)) continue;
+    return listenError(error.cause ?? error, {
+      what: 'the MQTT broker',
+      address: bind,
+      setting: `mqtt.listeners.${name}.bind`,
+    });
+  }
+  return new RuntimeError('PORT_IN_USE', error.message, { cause: error });
+}

@@ -1,0 +1,120 @@
+// Converts the settings of a node to the options of its broker.
+
+import type { BrokerOptions } from '@robustmq/mqtt-broker';
+import { optionsFromSettings } from '@robustmq/mqtt-broker/internal';
+import { type Config, checkFileDescriptors, enabledListeners, type LoadedConfig } from '@robustmq/node-runtime';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { Node } from '../../node/node.js';
+import { suggestedCommand } from '../../terminal/format-shell-command.js';
+import { processCount, thisMachine } from '../listeners/choose-process-count.js';
+import { listenerOptions } from '../listeners/listener-options.js';
+import { configuredQuotas } from './configured-quotas.js';
+import { configuredQueues, effectiveStreams } from './queues-and-streams.js';
+
+export function brokerOptions(node: Pick<Node, 'app' | 'config' | 'loaded'>, hasQueues = false): BrokerOptions {
+  const { mqtt } = node.config;
+  const { auth, topics } = mqtt;
+  const { limits, engine, ...others } = optionsFromSettings(node.config, node.loaded.given);
+  return {
+    listeners: enabledListeners(mqtt.listeners).map(listenerOptions),
+    auth: { ...authOf(auth), acl: { ...aclOf(mqtt.acl), ...node.config.interimRules }, advice: adviceOf(node) },
+    rewrite: topics.rewrite,
+    autoSubscribe: topics.auto_subscribe,
+    singleIdentifierClients: topics.single_identifier_clients,
+    ...others,
+    quotas: configuredQuotas(node.config),
+    limits,
+    engine: {
+      ...engine,
+      commitDelayMs: mqtt.commit_delay_ms,
+      streams: effectiveStreams(node.config, hasQueues),
+      storageRules: rulesOf(node.config),
+      watch: topics.watch,
+      queues: configuredQueues(node.config),
+      presence: mqtt.presence.enabled,
+      presenceExpirySeconds: mqtt.presence.offline_expiry_seconds,
+    },
+  };
+}
+
+/**
+ * Returns the storage rules that have a topic filter (`STORAGE FILTER`). The storage of storage.type is renamed to
+ * `default`, which is the broker's name for it.
+ */
+function rulesOf({ storage: { type, rules } }: Config): string[] {
+  return rules.filter((rule) => rule.includes(' ')).map((rule) => rule.replace(new RegExp(`^${type} `), 'default '));
+}
+
+function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): NonNullable<BrokerOptions['auth']> {
+  const { jwt, http, certificate_username: certificate } = auth;
+  const hasKeys = jwt.jwks_url !== undefined || jwt.key_file !== undefined;
+  return {
+    anonymous,
+    users,
+    order,
+    passwordFile: auth.password_file,
+    clientIds: auth.client_ids,
+    sessionTakeover: auth.session_takeover,
+    certificate: certificate === 'none' ? undefined : certificate,
+    psk: auth.psk_username === 'none' ? undefined : auth.psk_username,
+    jwt: hasKeys
+      ? {
+          jwksUrl: jwt.jwks_url,
+          keyFile: jwt.key_file,
+          algorithms: jwt.algorithms,
+          issuer: jwt.issuer,
+          audience: jwt.audience,
+          audienceClaim: jwt.audience_claim,
+          usernameClaim: jwt.username_claim,
+          aclClaim: jwt.acl_claim,
+          claims: jwt.claims,
+          listClaims: jwt.list_claims,
+        }
+      : undefined,
+    http:
+      http.url === undefined
+        ? undefined
+        : {
+            url: http.url,
+            timeoutMs: http.timeout_ms,
+            cacheMs: http.cache_ms,
+            denyStatuses: http.deny_statuses,
+            aclField: http.acl_field,
+            claims: http.claims,
+          },
+  };
+}
+
+/** The advice that is logged when a client is refused. */
+const adviceOf = (node: Pick<Node, 'app' | 'loaded'>) => ({
+  addUser: suggestedCommand(node, 'users add NAME'),
+  allowAnonymous: 'restart the server with --set mqtt.auth.anonymous=everywhere added',
+});
+
+function aclOf({
+  http,
+  share_rules: shareRules,
+  ...acl
+}: Config['mqtt']['acl']): NonNullable<NonNullable<BrokerOptions['auth']>['acl']> {
+  const { url, timeout_ms: timeoutMs, cache_ms: cacheMs, max_at_once: concurrencyMax } = http;
+  return {
+    ...acl,
+    shareRules,
+    http: url === undefined ? undefined : { url, timeoutMs, cacheMs, denyStatuses: http.deny_statuses, concurrencyMax },
+  };
+}
+
+/**
+ * Returns the connection limit. If the default exceeds the file descriptor limit, it is lowered and a message is
+ * logged.
+ */
+export function connectionLimit({ config, given }: LoadedConfig, log: Logger): number {
+  const { processes, here } = processCount(config.mqtt.processes, thisMachine());
+  const verdict = checkFileDescriptors({
+    listenerProcesses: here === 'serves only' ? processes - 1 : 0,
+    maxConnections: config.mqtt.limits.max_connections,
+    isExplicit: given.has('mqtt.limits.max_connections'),
+  });
+  if (verdict.kind === 'lowered') log.info(verdict.warning);
+  return verdict.maxConnections;
+}

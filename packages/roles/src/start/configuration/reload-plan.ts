@@ -1,0 +1,59 @@
+// Decides which of the reloaded settings take effect now in a broker that is running, starting or on standby.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { type Config, changedSettings, isAmong, otherStorages, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { runningBroker } from '../../node/broker-instance.js';
+import type { Node } from '../../node/node.js';
+import { assertOwnBridges, readRestoreRecord } from '../../node/restore-record.js';
+import { type Finding, isError, refuseIfAny } from '../../settings/findings.js';
+import { interimSettings } from '../../settings/interim-settings.js';
+import type { ReloadPlan, ReloadRequest } from '../../settings/node-settings.js';
+import { validateSettings } from './validate-settings.js';
+
+/**
+ * Refuses the reload only for errors in the settings that it would apply. So a missing file of another setting cannot
+ * delay a new deny rule. Errors: CONFIG_INVALID, MetaError.
+ */
+export async function planBrokerReload(node: Node, request: ReloadRequest, meta: MetaClient): Promise<ReloadPlan> {
+  const { loaded, withheldBridges, keys, source } = request;
+  const findings = await validateSettings(node, loaded, withheldBridges);
+  refuseIfAny(findings.filter(isError).filter(({ setting }) => setting !== undefined && isAmong(setting, keys)));
+  const effective = interimSettings(node.loaded, request);
+  const next = effective.config;
+  const appliesAllChanges = changedSettings(next, loaded.config).length === 0;
+  const effectiveFindings = appliesAllChanges ? findings : await validateSettings(node, effective, withheldBridges);
+  refuseIfAny(
+    effectiveFindings.filter(isError).filter(({ setting }) => setting === undefined || isAmong(setting, keys)),
+  );
+
+  // The settings are valid. What follows depends on the data that the cluster has.
+  const broker = runningBroker(node);
+  if (keys.includes('streams') && (broker || source === undefined)) assertKeepsStorages(node.config, loaded.config);
+  if (Object.keys(next.bridges).some((name) => !Object.hasOwn(node.config.bridges, name)))
+    assertOwnBridges(next, await readRestoreRecord(meta));
+  try {
+    broker?.publisherShards.validate(next.mqtt.cluster.message_shards);
+  } catch (error) {
+    throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
+  }
+  const staying = streamsStayingOnDisk(node.config, loaded.config);
+  // Only for the node's own file, so that `config rollback` still works.
+  if (source === undefined && keys.includes('streams')) refuseIfAny(staying);
+  return { effective, findings: [...findings, ...staying] };
+}
+
+/** Refuses settings that drop a storage which is in use, because it may hold queued messages. */
+function assertKeepsStorages({ streams }: Config, next: Config): void {
+  const closed = [...otherStorages({ ...next, streams })].find((one) => !otherStorages(next).has(one));
+  if (closed !== undefined)
+    throw new RuntimeError('CONFIG_INVALID', `${closed} may hold queued messages: add "${closed}" to storage.rules`);
+}
+
+const streamsStayingOnDisk = ({ streams }: Config, next: Config): Finding[] =>
+  Object.entries(streams)
+    .filter(([name, { store }]) => store !== 'memory' && next.streams[name]?.store === 'memory')
+    .map(([name]) => ({
+      kind: 'warning',
+      message: `the stream ${name} stays on disk: a memory stream needs a new name`,
+    }));

@@ -1,0 +1,127 @@
+// Serves streams to Kafka consumers. Its package is loaded only if a Kafka listener is configured.
+
+import { randomUUID } from 'node:crypto';
+import { firstOffsetAt } from '@robustmq/journal-engine/client';
+import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
+import { type ListenerOptions, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
+import {
+  advertisedGrpcAddress,
+  type Config,
+  formatAddress,
+  isWildcard,
+  listenError,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { GroupForwarder } from '@robustmq/node-runtime/rpc-nodes';
+import type { BrokerInstance } from '../../node/broker-instance.js';
+import type { Node } from '../../node/node.js';
+import { readRestoreRecord } from '../../node/restore-record.js';
+import { tlsOf } from './listener-options.js';
+
+type KafkaListener = Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }> & { readonly name: string };
+
+/** Returns the listeners that are not off. Each is named after its table in the configuration. */
+export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[] {
+  const listeners: KafkaListener[] = [];
+  const { tls } = kafka;
+  const proxyOf = (table: typeof kafka | typeof tls) => ({
+    proxyProtocol: table.proxy_protocol,
+    proxyCertificates: table.proxy_certificates,
+  });
+  if (kafka.bind !== 'off') listeners.push({ name: 'kafka', kind: 'tcp', ...kafka.bind, ...proxyOf(kafka) });
+  if (tls.bind !== 'off')
+    listeners.push({ name: 'kafka.tls', kind: 'tls', ...tls.bind, ...proxyOf(tls), tls: tlsOf(tls) });
+  return listeners;
+}
+
+/** Returns the configured partition counts by stream name. */
+const kafkaPartitions = ({ kafka }: Pick<Config, 'kafka'>): ReadonlyMap<string, number> =>
+  new Map(Object.entries(kafka.topics).map(([name, { partitions }]) => [name, partitions]));
+
+/** Warns about a listener or a partition count that has no effect. */
+export function kafkaWarnings(config: Config): string[] {
+  const streams = Object.keys(config.streams);
+  if (streams.length === 0 && kafkaListeners(config).length > 0)
+    return ['Kafka consumers see no topic without a stream: add one, such as streams.sensors.filter = "sensors/#"'];
+  return [...kafkaPartitions(config).keys()]
+    .filter((name) => !streams.includes(name))
+    .map((name) => `kafka.topics names ${name}, which is not a stream`);
+}
+
+/** The lease of this node's entry in the list of nodes that serve Kafka. */
+const LEASE_MS = 10_000;
+
+/** Resolves when the listeners are open, or with undefined if there is none. */
+export async function startKafkaRole(
+  node: Node,
+  {
+    instance,
+    broker,
+    meta,
+  }: { readonly instance: BrokerInstance; readonly broker: RunningBroker; readonly meta: MetaClient },
+): Promise<AsyncDisposable | undefined> {
+  const { config, clock, log } = node;
+  const { kafka } = config;
+  const listeners = kafkaListeners(config);
+  if (listeners.length === 0) return undefined;
+  const logger = log.child({ part: 'kafka' });
+  for (const warning of kafkaWarnings(config)) logger.warn(warning);
+  const { startKafkaNode } = await import('@robustmq/kafka-server');
+  const restore = await readRestoreRecord(meta);
+  const forwarder = new GroupForwarder({ secret: config.grpc.secret, credentials: node.tls?.client });
+  const grpcPort = Number(node.addresses.get('grpc')?.split(':').at(-1));
+  const bindHost = listeners[0]?.host ?? config.advertise_host;
+  const server = await startKafkaNode(
+    {
+      listeners,
+      limits: { connectionsMax: kafka.max_connections },
+      node: config.node_id,
+      rpc: formatAddress(advertisedGrpcAddress(config, grpcPort)),
+      advertise: { tcp: kafka.advertise, tls: kafka.tls.advertise },
+      defaultHost: isWildcard(bindHost) ? config.advertise_host : bindHost,
+      partitions: kafkaPartitions(config),
+      restoredMs: restore.firstOffset / firstOffsetAt(1),
+      restoredOffsets: restore.streamOffsets,
+    },
+    {
+      broker,
+      meta,
+      deletions: new DeletionStore(meta),
+      lease: new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: LEASE_MS / 3 }, { meta, clock }),
+      forward: (to, request, signal) => forwarder.forward(to.rpc, to.node, request, signal),
+      randomId: randomUUID,
+      clock,
+      logger,
+      metrics: instance.metrics,
+    },
+  ).catch((error: unknown) => {
+    throw withSettingName(error, listeners);
+  });
+  instance.kafkaGroups = server.groups;
+  for (const listener of server.listeners)
+    instance.addresses.set(listener.kind === 'tls' ? 'kafka_tls' : 'kafka', formatAddress(listener));
+  instance.reloadable.push({
+    apply: async () => {
+      for (const { renew } of server.listeners) await renew?.();
+    },
+    files: () => server.listeners.flatMap(({ files }) => files ?? []),
+  });
+  return {
+    [Symbol.asyncDispose]: async () => {
+      instance.kafkaGroups = undefined;
+      await server[Symbol.asyncDispose]();
+      forwarder.close();
+    },
+  };
+}
+
+function withSettingName(error: unknown, listeners: readonly KafkaListener[]): unknown {
+  if (!(error instanceof MqttError)) return error;
+  if (error.code === 'INVALID_OPTION')
+    return new RuntimeError('CONFIG_INVALID', `kafka: ${error.message}`, { cause: error });
+  const failed = listeners.findLast(({ port }) => error.message.includes(`:${port}:`));
+  if (error.code !== 'ADDRESS_IN_USE' || failed === undefined) return error;
+  const address = { host: failed.host, port: failed.port };
+  return listenError(error.cause ?? error, { what: 'the Kafka listener', address, setting: `${failed.name}.bind` });
+}
