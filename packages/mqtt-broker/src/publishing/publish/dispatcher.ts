@@ -24,7 +24,6 @@ import type { Receiver } from '../../sessions/routing/subscription-index.js';
 import { queuedOffsetsOf } from '../../sessions/state/queued-offsets.js';
 import type { Session } from '../../sessions/state/session.js';
 import type { SessionIndex, SessionMatch } from '../../sessions/state/subscription-index-types.js';
-import type { ShareDispatcher } from '../../share-groups/dispatch/share-dispatcher.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
 import type { SessionOrders } from '../retained/session-orders.js';
@@ -42,6 +41,17 @@ const DROPS_NAMED_MAX = 16;
 assert(BATCHED_FRAME_BYTES_MAX <= INLINE_PAYLOAD_BYTES_MAX, 'a batched frame must have an inline payload');
 
 const NO_GROUPS: SessionMatch['groups'] = [];
+
+type MatchedGroup = SessionMatch['groups'][number];
+
+/** What publishing needs from the share groups, which are a higher layer. */
+interface GroupDispatch {
+  readonly isCoordinator: boolean;
+  needsCursor(group: MatchedGroup): boolean;
+  backlogOf(group: MatchedGroup): { readonly isDurable: boolean };
+  dispatch(message: OutgoingMessage, group: MatchedGroup, at: StoredAt | undefined): void;
+  dispatchDelegated(message: OutgoingMessage, groups: Iterable<MatchedGroup>, at: StoredAt): void;
+}
 
 type AudienceKind = 'stream' | 'durable' | 'transient';
 
@@ -100,7 +110,7 @@ interface WideBatches {
 /** Finds the local receivers of a message and delivers the message to them. */
 export class Dispatcher {
   readonly #index: SessionIndex;
-  readonly #shares: ShareDispatcher;
+  readonly #shares: GroupDispatch;
   readonly #stats: DeliveryStats;
   readonly #shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
   readonly #inProcessSubscribers: InProcessSubscribers;
@@ -114,7 +124,7 @@ export class Dispatcher {
 
   constructor(deps: {
     readonly index: SessionIndex;
-    readonly shares: ShareDispatcher;
+    readonly shares: GroupDispatch;
     readonly stats: DeliveryStats;
     readonly shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
     readonly inProcessSubscribers: InProcessSubscribers;
