@@ -17,7 +17,7 @@ import type { Access } from './access/auth-setup.js';
 import { type ClientIdentity, OFFLINE_CLIENT } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
-import { isBridge } from './access/bridge-client-id.js';
+import { clientKind } from './access/client-kinds.js';
 import type { AccessDifferences } from './access/peer-access.js';
 import { identityOf } from './access/policy-permissions.js';
 import type { Awaited } from './access/provisional-denials.js';
@@ -793,7 +793,9 @@ export class Broker implements AsyncDisposable {
 
   /** @internal Counts, for each changed quota, the accounts that use more than it would allow. Errors: INVALID_OPTION. */
   previewQuotas(quotas: QuotaReconfiguration['quotas']): Promise<ReadonlyMap<string, number>> {
-    const clients = [...this.#connections].filter(({ phase, clientId }) => phase === 'attached' && !isBridge(clientId));
+    const clients = [...this.#connections].filter(
+      ({ phase, clientId }) => phase === 'attached' && clientKind(clientId).hasQuota,
+    );
     return this.#quotas.preview(this.#resolveQuotas(quotas), clients);
   }
 

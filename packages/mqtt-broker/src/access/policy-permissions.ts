@@ -22,7 +22,7 @@ import {
   reservedTopicsAuthorizer,
   type Verdict,
 } from './authorizer.js';
-import { isBridge } from './bridge-client-id.js';
+import { clientKind } from './client-kinds.js';
 import type { HttpAuthorizer } from './http-authorizer.js';
 import { PeerAccess } from './peer-access.js';
 import { ProvisionalDenials } from './provisional-denials.js';
@@ -177,13 +177,13 @@ export class PolicyPermissions implements CurrentPermissions {
     return synchronously(() => this.#authorizerFor(client).maySubscribe(client, topicFilter, request));
   }
 
-  /** Bridges bypass the operator's access rules, which are meant for clients and could block a bridge. */
   #authorizerFor({ clientId }: Pick<ClientIdentity, 'clientId'>): Authorizer {
-    return isBridge(clientId) ? bridgeAuthorizer : this.#authorizer;
+    return clientKind(clientId).needsAuthorization ? this.#authorizer : bridgeAuthorizer;
   }
 
   mayRead(client: ClientIdentity, topicName: string): Verdict {
-    if (isBridge(client.clientId) || this.#acl.mayRead(client, topicName) === 'allow') return 'allow';
+    if (!clientKind(client.clientId).needsAuthorization || this.#acl.mayRead(client, topicName) === 'allow')
+      return 'allow';
     // The recheck takes several turns. Until it has disconnected the client, a provisional denial would skip messages.
     const { asOf, rules } = this.#rechecked;
     const awaitsRecheck = asOf !== this.#changes && this.provisional.ofStored(client, topicName) !== undefined;
@@ -191,14 +191,14 @@ export class PolicyPermissions implements CurrentPermissions {
   }
 
   readsPart(client: ClientIdentity): boolean {
-    return !isBridge(client.clientId) && this.#acl.readsPart(client);
+    return clientKind(client.clientId).needsAuthorization && this.#acl.readsPart(client);
   }
 }
 
 function checkWith(authorizer: () => Pick<Authorizer, 'maySubscribe'>, deps: AsyncCheckDeps): SubscriptionCheck {
   const read = (verdict: unknown): Decision => (verdict === 'allow' || verdict === 'deny' ? verdict : 'undecided');
   return (client, topicFilter, request) => {
-    if (isBridge(client.clientId)) return 'allow';
+    if (!clientKind(client.clientId).needsAuthorization) return 'allow';
     try {
       const verdict = authorizer().maySubscribe(client, topicFilter, request);
       if (isThenable(verdict)) return settleWithTimeout<Decision>(verdict, deps, { read, failed: () => 'undecided' });
@@ -212,7 +212,7 @@ function checkWith(authorizer: () => Pick<Authorizer, 'maySubscribe'>, deps: Asy
 /** The HTTP authorizer bounds its own waits. Another timeout would discard answers that are on their way. */
 function checkWithService(http: Pick<HttpAuthorizer, 'recheck'>): SubscriptionCheck {
   return (client, topicFilter) => {
-    const verdict = isBridge(client.clientId) ? 'allow' : http.recheck(client, topicFilter);
+    const verdict = clientKind(client.clientId).needsAuthorization ? http.recheck(client, topicFilter) : 'allow';
     return typeof verdict === 'string' ? verdict : verdict.catch((): Decision => 'undecided');
   };
 }

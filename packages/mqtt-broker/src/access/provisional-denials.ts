@@ -8,7 +8,7 @@ import { type Acl, plainNamesOf } from './acl.js';
 import { type AclRule, claimsIn, widestOf } from './acl-rule.js';
 import type { PendingInput } from './auth-options.js';
 import { type ClientIdentity, OFFLINE_CLIENT } from './authorizer.js';
-import { isBridge } from './bridge-client-id.js';
+import { clientKind } from './client-kinds.js';
 import { withEmptyClaims } from './login-permissions.js';
 import { losesTopic } from './read-scope.js';
 import { isOwnState, isRefusedMessage } from './reserved-topics.js';
@@ -134,7 +134,10 @@ export class ProvisionalDenials {
   }
 
   #concerns({ clientId }: ClientIdentity): boolean {
-    return this.#earlier.length + this.#addedClaims.length + this.#previewedClaims.length > 0 && !isBridge(clientId);
+    return (
+      this.#earlier.length + this.#addedClaims.length + this.#previewedClaims.length > 0 &&
+      clientKind(clientId).needsAuthorization
+    );
   }
 
   #earlierRulesOf({ username = '' }: ClientIdentity): Acl[] {

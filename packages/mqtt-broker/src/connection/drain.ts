@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { isBridge } from '../access/bridge-client-id.js';
+import { clientKind } from '../access/client-kinds.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Connection } from './connection.js';
 import { WorkerDrain } from './worker-drain.js';
@@ -113,7 +113,7 @@ export async function rebalanceClients(
   { count, serverReference, ...options }: RebalanceOptions & { readonly count: number },
 ): Promise<void> {
   const chosen = [...connections]
-    .filter(({ phase, clientId }) => phase === 'attached' && !isBridge(clientId))
+    .filter(({ phase, clientId }) => phase === 'attached' && clientKind(clientId).canBeRebalanced)
     .slice(0, count);
   const reference = rotating(serverReference);
   const leave = (connection: Connection) =>

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { DeniedRequest } from '../../access/denial-cause.js';
 import { withoutPrefix } from '../../access/fail-closed-authorizer.js';
 import { isThenable, notify } from '../../access/safe-callbacks.js';
@@ -25,7 +25,8 @@ const LAZY_PAYLOAD_BYTES_MIN = 2048;
 type FindClient = (identity: ClientIdentity) => Client | undefined;
 
 /** Like access rules, the handlers of a host broker do not apply to its bridges. */
-export const isExempt = (owner: ClientOwner, clientId: string): boolean => !owner.isStandalone && isBridge(clientId);
+export const isExempt = (owner: ClientOwner, clientId: string): boolean =>
+  !owner.isStandalone && !clientKind(clientId).needsAuthorization;
 
 /** Returns a function that warns about a change that has no effect. */
 export const ignoring =

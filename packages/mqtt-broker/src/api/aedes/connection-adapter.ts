@@ -1,7 +1,7 @@
 // Connects an aedes instance to the connections of a broker.
 
 import type { ClientIdentity } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { DeniedRequest } from '../../access/denial-cause.js';
 import type { Authorize, Checked, ExtendedConnection, Extension } from '../../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../../connection/connection-deps.js';
@@ -122,7 +122,7 @@ export class ConnectionAdapter implements Extension {
 
   #checkMessage(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {
     if (this.#isStandalone) return andThen(this.#callAuthorizePublish(port, packet), authorize);
-    if (!this.#active.checksMessages || isBridge(port.clientId)) return authorize(packet);
+    if (!this.#active.checksMessages || !clientKind(port.clientId).needsAuthorization) return authorize(packet);
     const allowed = authorize(packet);
     const handled =
       allowed === packet

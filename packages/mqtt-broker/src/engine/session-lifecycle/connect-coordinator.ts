@@ -1,7 +1,7 @@
 // Runs the session-related part of CONNECT for an authenticated client: takes the client lock, fetches the session if a
 // peer may have it, takes over the client id, and connects the session or a new one.
 
-import { isBridge, originOf } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import { adoptionRefused, type ConnectTicket, overtaken, takeoverForbidden } from '../../cluster/session-takeover.js';
 import { ConnectRefusal } from '../../limits/connect-refusal.js';
@@ -123,7 +123,7 @@ export class ConnectCoordinator {
     const needsSize =
       cleanStart &&
       request.sessionExpirySeconds > 0 &&
-      this.#deps.limitReporter.wouldRefuse('persistent session', originOf(clientId));
+      this.#deps.limitReporter.wouldRefuse('persistent session', clientKind(clientId).name);
     const stored = needsSize ? await this.#deps.store.readWithSubscriptions(clientId) : undefined;
     const storedSubscriptions = stored?.record.expirySeconds ? stored.subscriptions.length : undefined;
     const { sameUserOnly, cluster, fetcher, owners } = this.#deps;
@@ -184,7 +184,8 @@ export class ConnectCoordinator {
 
   /** Errors: QUOTA_EXCEEDED. */
   #checkQuota({ port, sessionExpirySeconds }: AttachRequest, replaced?: Session): void {
-    if (sessionExpirySeconds > 0 && !isBridge(port.clientId)) this.#deps.quotas?.checkNewSession(port, replaced);
+    if (sessionExpirySeconds > 0 && clientKind(port.clientId).hasQuota)
+      this.#deps.quotas?.checkNewSession(port, replaced);
   }
 
   /** A peer deletes the session for a Clean Start or another user, even if the client is then refused. */
@@ -195,7 +196,7 @@ export class ConnectCoordinator {
   }
 
   #checkMemory(request: MemoryRequest, clientId: string): void {
-    if (this.#deps.limitReporter.lacksMemory(request, originOf(clientId), { clientId }))
+    if (this.#deps.limitReporter.lacksMemory(request, clientKind(clientId).name, { clientId }))
       throw new ConnectRefusal(
         'memory',
         'the server is low on memory and accepts no new sessions',

@@ -6,7 +6,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
@@ -89,9 +89,7 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
 
   get options(): PersistentSessionDeliveryDeps['options'] {
     const { options } = this.#broker;
-    if (!isBridge(this.clientId)) return options;
-    // A bridge limits its in-flight messages itself, so it gets the largest send window. It may leave some messages
-    // unacknowledged while it continues with later ones.
+    if (!clientKind(this.clientId).limitsOwnInflight) return options;
     return { inflightMax: 65_535, queuedBytesMax: Math.max(options.queuedBytesMax, 16 * 1024 * 1024) };
   }
 

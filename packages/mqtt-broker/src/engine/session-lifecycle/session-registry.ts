@@ -3,7 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { SessionTicket } from '../../cluster/session-takeover.js';
 import type { QuotaTable } from '../../limits/quota-table.js';
 import type { PersistentSessionDelivery } from '../../sessions/delivery/persistent-session-delivery.js';
@@ -68,7 +68,8 @@ export class SessionRegistry {
   add(session: Session): void {
     assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     this.#sessions.set(session.clientId, session);
-    if (session.lifetime === 'durable' && isBridge(session.clientId)) this.#bridgeIds.add(session.clientId);
+    if (session.lifetime === 'durable' && clientKind(session.clientId).name === 'bridge')
+      this.#bridgeIds.add(session.clientId);
     if (session.lifetime === 'durable') this.durable++;
   }
 

@@ -1,4 +1,4 @@
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { SubscriptionRequest } from '../../protocol/packets.js';
 import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
 import type { Session } from '../../sessions/state/session.js';
@@ -27,7 +27,7 @@ export function startOffsetsFor(
 ): ReadonlyMap<number, number> {
   const { clientId, durable, beginnings, subscriptionsAtQoS0 } = session;
   if (durable === undefined) return FROM_NOW_ON;
-  const isNeeded = subscriptionsAtQoS0 > 0 || isBridge(clientId);
+  const isNeeded = subscriptionsAtQoS0 > 0 || clientKind(clientId).movesOwnBacklog;
   const since = new Map<number, number>();
   // The cursors that a restart would load. They are never ahead of the current cursors.
   const places = cursors.committedOf(durable) ?? beginnings;

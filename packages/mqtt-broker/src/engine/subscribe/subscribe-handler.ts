@@ -12,7 +12,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { isBridge, originOf } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { ChangedSubscriptions } from '../../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../../cluster/exclusive-subscription-locks.js';
 import { type FilterAnnouncer, KNOWN_BY_ALL, type MigrationKnowledge } from '../../cluster/filter-announcer.js';
@@ -360,7 +360,7 @@ export class SubscribeHandler {
   #passOnBacklog(session: Session, topicFilters: ReadonlySet<string>): void {
     const { index, pendingStarts, knownEnds } = this.#deps;
     const { durable, subscriptions, subscriptionsAtQoS0 } = session;
-    if (durable === undefined || isBridge(session.clientId)) return;
+    if (durable === undefined || clientKind(session.clientId).movesOwnBacklog) return;
     const cursors = durable.cursors();
     const ends = new Map(knownEnds().entries());
     const isBehind = (offset: number, shard: number) =>
@@ -383,7 +383,7 @@ export class SubscribeHandler {
   #beforeEnd(session: Session, topicFilters: readonly string[], cause: DiscardCause): void {
     const ended = [...new Set(topicFilters)].flatMap((topicFilter) => session.subscriptions.get(topicFilter) ?? []);
     // A bridge unsubscribes only from a drained filter, or after it has subscribed to the backlog as a range.
-    if (ended.length > 0 && !isBridge(session.clientId)) this.#deps.onEnding(session, ended, cause);
+    if (ended.length > 0 && !clientKind(session.clientId).movesOwnBacklog) this.#deps.onEnding(session, ended, cause);
   }
 
   /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
@@ -616,7 +616,8 @@ export class SubscribeHandler {
   #deferStart(session: Session, { target, record }: ActiveSubscription): void {
     const { pendingStarts, sinceFor, index } = this.#deps;
     const isPlain = target.kind === 'plain' || target.kind === 'exclusive';
-    if (!isPlain || record.qos === 0 || session.lifetime !== 'durable' || isBridge(session.clientId)) return;
+    if (!isPlain || record.qos === 0 || session.lifetime !== 'durable' || clientKind(session.clientId).movesOwnBacklog)
+      return;
     pendingStarts.add(session, target.filter, (outcome) => {
       const current = subscriptionInEitherForm(session, record.topicFilter, target)?.record;
       assert(current !== undefined, 'a pending subscription must be held');
@@ -648,7 +649,9 @@ export class SubscribeHandler {
     const isNew = before === undefined && subscriptionCount >= (link?.replacedSubscriptions ?? 0);
     const kind = lifetime === 'durable' ? 'persistent subscription' : 'clean subscription';
     if (
-      this.#deps.limitReporter.lacksMemory(isNew ? kind : 'replacement subscription', originOf(clientId), { clientId })
+      this.#deps.limitReporter.lacksMemory(isNew ? kind : 'replacement subscription', clientKind(clientId).name, {
+        clientId,
+      })
     )
       return { reasonCode: ReasonCode.quotaExceeded, why: 'the server is low on memory' };
     if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))
@@ -675,7 +678,7 @@ export class SubscribeHandler {
     { target, asked, known, ends, hasRetained }: RecordInputs,
   ): SubscriptionRecord {
     const { options, retained: store, replays } = this.#deps;
-    const isPinned = target.kind === 'replay' && isBridge(session.clientId);
+    const isPinned = target.kind === 'replay' && clientKind(session.clientId).pinsReplays;
     const isPlain = target.kind !== 'shared' && target.kind !== 'replay';
     const qos = lowerQoS(asked, options.maximumQoS);
     // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.

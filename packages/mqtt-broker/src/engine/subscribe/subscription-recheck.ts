@@ -24,7 +24,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { Decision } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { CurrentPermissions, SubscriptionCheck } from '../../access/policy-permissions.js';
 import type { EventLog } from '../../diagnostics/event-log.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
@@ -385,7 +385,10 @@ export class SubscriptionRecheck {
       const ruling = decide(port, held);
       if (ruling === 'suspend' && subscriptions.suspendedOf(session)?.has(topicFilter)) continue;
       const isDenied = ruling === 'deny' || ruling === 'suspend';
-      if (!isBridge(port.clientId) && permissions.peers?.contests(port, held.target.filter, held.record, isDenied))
+      if (
+        clientKind(port.clientId).needsAuthorization &&
+        permissions.peers?.contests(port, held.target.filter, held.record, isDenied)
+      )
         Object.assign(outcome, { isUndecided: true, whyKept: CONTESTED });
       else if (ruling === 'undecided') outcome.isUndecided = true;
       else if (ruling === 'resume') subscriptions.endSuspension(session, topicFilter);

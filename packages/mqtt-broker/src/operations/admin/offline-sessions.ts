@@ -3,7 +3,7 @@
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { SessionLifecycle } from '../../engine/session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from '../../engine/session-lifecycle/session-registry.js';
 import type { Session } from '../../sessions/state/session.js';
@@ -72,7 +72,7 @@ export class OfflineSessions {
       link === undefined &&
       expirySeconds > 0 && // otherwise it is ending already
       (offlineSinceMs ?? Number.POSITIVE_INFINITY) <= latestMs &&
-      !isBridge(clientId) &&
+      clientKind(clientId).canBeDeletedInBulk &&
       matchesParts(clientId, parts);
   }
 }

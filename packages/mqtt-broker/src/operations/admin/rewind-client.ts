@@ -8,7 +8,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { parseTime } from '@robustmq/stdx/time-parser';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { type CurrentPermissions, identityOf } from '../../access/policy-permissions.js';
 import type { MetadataWriteTimeout } from '../../engine/session-lifecycle/metadata-write-timeout.js';
 import { isOver, type SessionLifecycle } from '../../engine/session-lifecycle/session-lifecycle.js';
@@ -92,7 +92,7 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
   const client = `client ${JSON.stringify(id)}`;
   const session = deps.registry.get(id);
   if (session === undefined) return refuse('unknown', `${client} has no session`);
-  if (isBridge(id)) return refuse('bridge', `${client} is a bridge, which cannot be rewound`);
+  if (!clientKind(id).canBeRewound) return refuse('bridge', `${client} is a bridge, which cannot be rewound`);
   if (session.durable === undefined || session.expirySeconds === 0)
     return refuse('not-persistent', `${client} has no persistent session: its session ends with its connection`);
   const warnings = new Set<string>();

@@ -3,7 +3,7 @@
 // size does not depend on their readers.
 
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { TopK } from '../../diagnostics/top-k.js';
 import { ALL, type Backlog, type BacklogPortion, type Includes } from './backlog.js';
 import { estimateBacklog, recordsIn } from './backlog-estimate.js';
@@ -82,8 +82,9 @@ export class BacklogRanking {
       return undefined;
     const portions = backlog.owed(ALL).portions.filter(({ shard }) => shards.trimmed.has(shard));
     const records = recordsIn(portions, this.#deps);
-    const shortName = kind === 'session' && !isBridge(name) ? name : (name.split('/')[1] ?? name);
-    return { kind: isBridge(name) ? 'bridge' : kind, name: shortName, lowest, portions, records };
+    const owner = clientKind(name).name === 'bridge' ? 'bridge' : kind;
+    const shortName = owner === 'session' ? name : (name.split('/')[1] ?? name);
+    return { kind: owner, name: shortName, lowest, portions, records };
   }
 
   async #measure({ kind, name, portions }: Candidate): Promise<MeasuredBacklog> {

@@ -11,7 +11,7 @@ import { plainNamesOf } from '../../access/acl.js';
 import { type AclRule, filtersFor } from '../../access/acl-rule.js';
 import type { ClientIdentity } from '../../access/authorizer.js';
 import type { Ban } from '../../access/ban-record-codec.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { identityOf, type PolicyPermissions } from '../../access/policy-permissions.js';
 import { TrustedAddressSet } from '../../network/transport/trusted-address-set.js';
 import { overlaps } from '../../protocol/topic-filter.js';
@@ -120,7 +120,9 @@ export class DeletionPreview {
     const matches = ({ clientId, username, link }: Session): boolean =>
       addresses?.has(link?.port.peer.address ?? '') ?? value === (kind === 'client' ? clientId : username);
     return this.#sum(this.#deps.log.sessions.values(), (session) =>
-      endsWithConnection(session) && !isBridge(session.clientId) && matches(session) ? this.#ended(session) : undefined,
+      endsWithConnection(session) && clientKind(session.clientId).canBeBanned && matches(session)
+        ? this.#ended(session)
+        : undefined,
     );
   }
 

@@ -7,7 +7,7 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { Acl } from '../../access/acl.js';
 import type { ClientIdentity } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { type CurrentPermissions, identityOf } from '../../access/policy-permissions.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
@@ -175,7 +175,7 @@ export class DeletionRecorder {
   /** Drops what the previous replay owed below the new start. A bridge has subscribed to that part as a range. */
   onReplayRestarted(replay: ReplayCursor, { isUpperBound = false } = {}): void {
     const { session, before, unreadFrom } = replay;
-    if (!before || unreadFrom === undefined || !session.durable || isBridge(session.clientId)) return;
+    if (!before || unreadFrom === undefined || !session.durable || clientKind(session.clientId).movesOwnBacklog) return;
     if (session.inflightCount > 0) this.#endedInFlight.set(session, RESTARTED);
     const skipped = new ReplayBacklog(before, this.#deps.log).drop({ kind: 'below', offsets: replay.cursors() });
     this.#add(RESTARTED, session.clientId, skipped, { isUpperBound });

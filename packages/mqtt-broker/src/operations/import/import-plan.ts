@@ -4,7 +4,7 @@
 // stored separately. Each session record lists its own offsets (sessions/state/imported-queue.ts).
 
 import { at } from '@robustmq/stdx/at';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { ResolvedEngineOptions } from '../../engine/contract/engine-options.js';
 import { MqttError } from '../../protocol/errors.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
@@ -127,7 +127,7 @@ function noteChanges(session: SelectedSession, { source, engine }: SelectionDeps
   const { clientId, entries, subscriptions, isShortened } = session;
   const limit = `${engine.sessionExpirySecondsMax} seconds (mqtt.limits.session_expiry_max)`;
   if (isShortened) changed.add('session', `the time offline is limited to ${limit}`, clientId);
-  if (isBridge(clientId)) return;
+  if (clientKind(clientId).name === 'bridge') return;
   const step = Math.ceil(entries.length / TOPICS_SAMPLED);
   const hasUnmatched = entries.some(({ message }, i) => {
     if (i % step !== 0) return false;

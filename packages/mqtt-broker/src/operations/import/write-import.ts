@@ -8,7 +8,7 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { MqttError } from '../../protocol/errors.js';
 import { NO_POSITION } from '../../sessions/delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from '../../sessions/delivery/qos2-snapshot-entry.js';
@@ -110,7 +110,7 @@ async function writeSessions(plan: ImportPlan, targets: SessionTargets): Promise
   const shards = ids.map((id) => new BatchAppender(storage, id));
   for (const { number, packetId, clientId } of inbound.sort((one, other) => one.number - other.number)) {
     const message = { ...messages.read(number), publisherId: clientId };
-    const origin = isBridge(clientId) ? undefined : { packetId, sessionEpoch: epoch };
+    const origin = clientKind(clientId).keepsInflight ? { packetId, sessionEpoch: epoch } : undefined;
     await at(shards, topicShard(message.topicName, ids.length)).add({ payload: encodeStoredMessage(message, origin) });
   }
   for (const shard of shards) await shard.flush();
@@ -128,7 +128,8 @@ function locate({ clientId, entries, released, inbound }: SelectedSession, { lay
     else if (inflight.length < RANGES_MAX) inflight.push([at(offsets, i), packetId]); // the others get new ids
   }
   for (const [packetId, message] of inbound)
-    if (message === undefined && !isBridge(clientId)) handshakes.push({ kind: 'inbound', packetId, at: NO_POSITION });
+    if (message === undefined && clientKind(clientId).keepsInflight)
+      handshakes.push({ kind: 'inbound', packetId, at: NO_POSITION });
   let ranges = rangesOf(entries, offsets);
   // A separate queue has consecutive offsets, but a new range starts whenever the subscription identifiers change. If
   // that gives too many ranges, store one range without identifiers. The identifiers are then looked up at delivery.

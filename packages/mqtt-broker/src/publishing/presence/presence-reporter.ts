@@ -3,7 +3,7 @@
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import {
@@ -43,7 +43,7 @@ export class PresenceReporter {
   }
 
   connected(clientId: string): void {
-    if (isBridge(clientId)) return;
+    if (!clientKind(clientId).hasPresence) return;
     const { clock, retained } = this.#deps;
     const number = this.#numberAfter(retainedEvent(retained.get(presenceTopic(clientId))));
     const connection = { clientId, number, sinceMs: clock.wallTime(), batch: undefined };

@@ -2,7 +2,7 @@
 // replaces a stored message, which can be deleted only after its replacement is stored. Without the reserve, a disk
 // full of such messages could never be freed.
 
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { isOutboundDeadLetter } from '../../protocol/dead-letter-format.js';
 import type { PendingPublish } from './pending-publish.js';
 
@@ -16,5 +16,6 @@ export const reservePriorityOf = (publications: readonly PendingPublish[]): 'rec
 
 const replacesStored = ({ producerId, message }: PendingPublish): boolean =>
   producerId === undefined
-    ? isBridge(message.publisherId) && isOutboundDeadLetter(message.topicName, message.properties?.userProperties ?? [])
+    ? clientKind(message.publisherId).publishesDeadLetters &&
+      isOutboundDeadLetter(message.topicName, message.properties?.userProperties ?? [])
     : DELAYED_PRODUCER.test(producerId);

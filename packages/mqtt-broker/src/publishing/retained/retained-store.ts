@@ -23,7 +23,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { type ShardDescription, StorageError } from '@robustmq/storage-adapter';
-import { originOf } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { isAlarm, PRESENCE } from '../../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../../cluster/retained-write-barrier.js';
 import type { BackpressureGate } from '../../limits/backpressure-gate.js';
@@ -267,7 +267,7 @@ export class RetainedStore {
     const who = { topic: message.topicName, clientId: message.publisherId };
     const isUpdate = growth <= 0 || (publish !== 'rejectable' && this.#hasOrAwaits(message.topicName));
     const request = isUpdate ? 'retained update' : growthRequest(replaced, growth);
-    if (this.#deps.limitReporter.lacksMemory(request, isOwn ? 'broker' : originOf(message.publisherId), who)) {
+    if (this.#deps.limitReporter.lacksMemory(request, isOwn ? 'broker' : clientKind(message.publisherId).name, who)) {
       this.refused++;
       return 'full';
     }

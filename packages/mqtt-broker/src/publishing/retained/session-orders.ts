@@ -1,7 +1,7 @@
 // Keeps a SessionOrder (session-order.ts) for each session whose retained and live messages wait for each other.
 
 import { MiB } from '@robustmq/stdx/byte-size';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { Session } from '../../sessions/state/session.js';
 import type { SessionMatch } from '../../sessions/state/subscription-index-types.js';
 import type { Position } from './held-messages.js';
@@ -44,23 +44,24 @@ export class SessionOrders {
     return false;
   }
 
-  /** The caller must call resolve(). A bridge gets no position, because it orders its backlogs and its state itself. */
+  /** The caller must call resolve(). */
   reserve(session: Session, subscribing: Subscribing): Position | undefined {
-    return session.openPort?.isLeaving !== false || isBridge(session.clientId)
+    return session.openPort?.isLeaving !== false || clientKind(session.clientId).ordersOwnMessages
       ? undefined
       : this.#open(session).reserve(subscribing);
   }
 
   onReconnected(session: Session): void {
     const isUnfinished = this.of(session) !== undefined || this.#deps.reader().hasReads(session);
-    if (isUnfinished && !isBridge(session.clientId)) this.#open(session).onReconnected();
+    if (isUnfinished && !clientKind(session.clientId).ordersOwnMessages) this.#open(session).onReconnected();
   }
 
   /** Sends the retained messages of these subscriptions at the position, or else after the session's queue. */
   resolve(session: Session, position: Position | undefined, resolution: Resolution): void {
     const { subscriptions } = resolution;
     if (session.phase === 'ended') return;
-    if (isBridge(session.clientId)) for (const one of subscriptions) this.#deps.reader().begin(session, one);
+    if (clientKind(session.clientId).ordersOwnMessages)
+      for (const one of subscriptions) this.#deps.reader().begin(session, one);
     else if (subscriptions.length > 0) this.#open(session).resolve(position, resolution);
     else if (position !== undefined) this.of(session)?.resolve(position, resolution);
   }

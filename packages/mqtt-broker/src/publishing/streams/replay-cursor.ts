@@ -9,7 +9,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
@@ -205,7 +205,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
    */
   unreadRanges(streams: StreamShards, endOf: (shard: number) => number): UnreadRange[] {
     const cursors = this.cursors().with(this.shard, this.unreadFrom ?? Number.POSITIVE_INFINITY);
-    const isFixed = isBridge(this.session.clientId);
+    const isFixed = clientKind(this.session.clientId).pinsReplays;
     const last = (isFixed ? undefined : streams.covering(this.filter)) ?? this;
     const periods = [...(isFixed ? [] : streams.formerOf(this.filter)), { shard: last.shard, end: this.until }];
     return periods.map(({ shard, end = endOf(shard) }) => {
@@ -223,7 +223,8 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   }
 
   resumeAtLeast({ shard, offset }: StoredAt): void {
-    if (!isBridge(this.session.clientId)) this.resumesAt[shard] = Math.max(this.resumesAt[shard] ?? 0, offset);
+    if (!clientKind(this.session.clientId).pinsReplays)
+      this.resumesAt[shard] = Math.max(this.resumesAt[shard] ?? 0, offset);
   }
 
   /** Returns whether it has yet to read the messages before one that the session resends for it. */

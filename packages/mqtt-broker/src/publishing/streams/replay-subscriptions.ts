@@ -20,7 +20,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
 import {
   type ReplayStart,
@@ -117,7 +117,7 @@ export class ReplaySubscriptions {
   ): number | undefined {
     const shard = rangeOf(start)?.shard ?? record?.shard;
     const { streams, ids } = this.#deps;
-    if (shard !== undefined) return isBridge(clientId) && shard < ids.length ? shard : undefined;
+    if (shard !== undefined) return clientKind(clientId).pinsReplays && shard < ids.length ? shard : undefined;
     // An existing subscription may come from a peer that has already seen a change complete.
     return (streams.covering(filter) ?? (record && (streams.coveringNext(filter) ?? streams.formerOf(filter).at(-1))))
       ?.shard;
@@ -127,7 +127,8 @@ export class ReplaySubscriptions {
   whyInvalid({ clientId }: Session, { filter, start }: Pick<ReplayRequest, 'filter' | 'start'>): string | undefined {
     const { streams, knownEndOf } = this.#deps;
     const active = streams.covering(filter);
-    if (start.kind !== 'offset' || active === undefined || isBridge(clientId)) return whyImplausible(start);
+    if (start.kind !== 'offset' || active === undefined || clientKind(clientId).pinsReplays)
+      return whyImplausible(start);
     const isForeign = ({ shard, end }: StreamShards['former'][number]) => shard !== active.shard && start.offset <= end;
     if (start.offset <= knownEndOf(active.shard) || !streams.formerOf(filter).some(isForeign)) return undefined;
     return `the stream was renamed, and ${active.name} has no such offset: resume by time`;
@@ -139,7 +140,9 @@ export class ReplaySubscriptions {
    * can have an offset above 0. Errors: StorageError.
    */
   async pinned(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
-    return isBridge(clientId) ? await Promise.all(records.map((record) => this.#pin(clientId, record))) : records;
+    return clientKind(clientId).pinsReplays
+      ? await Promise.all(records.map((record) => this.#pin(clientId, record)))
+      : records;
   }
 
   async #pin(clientId: string, record: SubscriptionRecord): Promise<SubscriptionRecord> {
@@ -164,7 +167,9 @@ export class ReplaySubscriptions {
    * replaced the subscription with a replay. The replay then delivers the messages from its cursor on.
    */
   endsBefore(session: Session, filter: string, ends: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
-    for (const replay of isBridge(session.clientId) ? (this.#bySession.get(session)?.values() ?? []) : [])
+    for (const replay of clientKind(session.clientId).movesOwnBacklog
+      ? (this.#bySession.get(session)?.values() ?? [])
+      : [])
       if (replay.filter === filter && replay.until === undefined && replay.position !== undefined)
         if (replay.shard === this.#deps.streams.covering(filter)?.shard)
           return new Map(ends).set(replay.shard, at(replay.cursors(), replay.shard));
@@ -177,7 +182,7 @@ export class ReplaySubscriptions {
 
   /** Returns whether a resend must wait for a replay of the session. A bridge orders its replays itself. */
   isBefore(session: Session, at: StoredAt): boolean {
-    if (isBridge(session.clientId) || at.offset > this.#deps.endOf(at.shard)) return false;
+    if (clientKind(session.clientId).ordersOwnMessages || at.offset > this.#deps.endOf(at.shard)) return false;
     for (const replay of this.#lagging.get(session) ?? []) if (replay.isBefore(at)) return true;
     return false;
   }
@@ -212,7 +217,8 @@ export class ReplaySubscriptions {
       until: rangeOf(start)?.until,
     });
     replay.before = known;
-    if (!isBridge(session.clientId)) for (const one of streams.formerOf(filter)) replay.resumesAt[one.shard] = one.end;
+    if (!clientKind(session.clientId).pinsReplays)
+      for (const one of streams.formerOf(filter)) replay.resumesAt[one.shard] = one.end;
     const inflight = how === 'resume' ? session.durable?.resumeReplay(record.number, replay, replay.terms) : undefined;
     if (inflight !== undefined) {
       this.#moveToShard(replay, inflight.shard, replay.resumesAt); // it may still read a former stream
@@ -352,7 +358,7 @@ export class ReplaySubscriptions {
     const replay = this.#bySession.get(session)?.get(topicFilter);
     if (replay === undefined) return;
     this.#drop(replay);
-    replay.isSuperseded = isBridge(session.clientId); // a bridge has subscribed to the backlog as a range
+    replay.isSuperseded = clientKind(session.clientId).movesOwnBacklog; // a bridge has subscribed to the backlog as a range
     if (session.lifetime === 'transient') return;
     if (session.phase !== 'ended') void forgetReplayed(session);
     this.#deps.cursors.forget(replay).catch((error: unknown) => {
@@ -421,7 +427,7 @@ export class ReplaySubscriptions {
   #selectStream(replay: ReplayCursor): void {
     const { streams } = this.#deps;
     const { filter, position, leavesAt, session, state } = replay;
-    if (position === undefined || state === 'ended' || isBridge(session.clientId)) return;
+    if (position === undefined || state === 'ended' || clientKind(session.clientId).pinsReplays) return;
     const cursors = replay.cursors();
     const former = streams.formerOf(filter).find(({ shard, end }) => at(cursors, shard) < end);
     const { shard } = former ?? streams.covering(filter) ?? replay;
@@ -585,7 +591,7 @@ export class ReplaySubscriptions {
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });
     }
     const fixed = resolveReplayStart(start, storageClock.wallTime());
-    const former = isBridge(replay.session.clientId) ? [] : streams.formerOf(replay.filter);
+    const former = clientKind(replay.session.clientId).pinsReplays ? [] : streams.formerOf(replay.filter);
     if (former.length === 0 || fixed.kind === 'latest')
       return await findReplayStart(fixed, { storage, shard: id, end });
     const starts = await findStreamStarts(fixed, { active: shard, former }, this.#deps);

@@ -27,7 +27,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
 import type { ClientIdentity } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import { narrowLogin } from '../../access/login-permissions.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import { isLate, READING_MS } from '../../limits/process-pause-detection.js';
@@ -345,7 +345,8 @@ export class WillPublisher {
   async #publishAndCharge({ session: { clientId }, record, producer }: DueWill, message: Message): Promise<void> {
     const { publishPath, quotas } = this.#deps;
     const { username, loginPermissions } = record;
-    const records = quotas === undefined || isBridge(clientId) ? undefined : publishPath.chargedRecords(message);
+    const records =
+      quotas === undefined || !clientKind(clientId).hasQuota ? undefined : publishPath.chargedRecords(message);
     await publishPath.publishWill(message, producer);
     if (records) quotas?.chargeWill({ clientId, username, loginPermissions }, storedBytes(clientId, message, records));
   }

@@ -1,5 +1,5 @@
 import type { ClientIdentity } from '../../access/authorizer.js';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { EventLog } from '../../diagnostics/event-log.js';
 import type { PacketTraces } from '../../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
@@ -97,7 +97,7 @@ export class DeliveryStats {
    */
   onCongested(limit: BurstRefusal | undefined, message: DroppedMessage, retain = false): void {
     this.drop('congested', message);
-    if (message.client !== undefined && isBridge(message.client)) {
+    if (message.client !== undefined && clientKind(message.client).name === 'bridge') {
       const { messages = 0, retained = 0 } = this.droppedForBridges.get(message.client) ?? {};
       this.droppedForBridges.set(message.client, { messages: messages + 1, retained: retained + Number(retain) });
     }

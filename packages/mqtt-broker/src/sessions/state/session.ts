@@ -4,7 +4,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { isBridge } from '../../access/bridge-client-id.js';
+import { clientKind } from '../../access/client-kinds.js';
 import type { PausablePublisher } from '../../limits/backpressure-gate.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
@@ -203,12 +203,9 @@ export class Session implements Consumer {
     return this.lifetime === 'durable' ? (this.delivery as PersistentSessionDelivery) : undefined; // guaranteed by DeliveryFields
   }
 
-  /**
-   * Whether a graceful shutdown and a migration keep its QoS 1 messages in flight. A bridge forgets its packet ids then,
-   * and its filters may have changed.
-   */
+  /** Whether a graceful shutdown and a migration keep its QoS 1 messages in flight. */
   get keepsInflight(): boolean {
-    return this.lifetime === 'durable' && !isBridge(this.clientId);
+    return this.lifetime === 'durable' && clientKind(this.clientId).keepsInflight;
   }
 
   /** Created on first use, because most clients never publish at QoS 2. */
