@@ -196,7 +196,7 @@ interface StatsSources {
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly index: SessionIndex;
-  readonly groups: GroupCoordinator;
+  readonly groupCoordinator: GroupCoordinator;
   readonly replays: ReplaySubscriptions;
   readonly retained: RetainedStore;
   readonly delayedStore: DelayedStore;
@@ -214,10 +214,10 @@ interface StatsSources {
 }
 
 export function engineStats(sources: StatsSources): EngineStats {
-  const { registry, lifecycle, index, groups, replays, retained, delayedStore, delayed } = sources;
+  const { registry, lifecycle, index, groupCoordinator, replays, retained, delayedStore, delayed } = sources;
   const { queueBudget, publishPath, stats, cursors, losses, silence } = sources;
   // Remote members are counted by their own brokers, and a queue is not a subscription.
-  const foreign = groups.foreign + (index.groupsOf(QUEUE_MEMBER)?.size ?? 0);
+  const foreign = groupCoordinator.foreign + (index.groupsOf(QUEUE_MEMBER)?.size ?? 0);
   const logMessages = cursors.countStored(sources.counter);
   const current = {
     sessions: registry.size,

@@ -23,7 +23,7 @@ import type { SessionComponents } from './session-components.js';
 
 export interface AdminComponents {
   readonly streamChanges: StreamChanges;
-  readonly shareGroups: ShareGroupAdmin;
+  readonly groupAdmin: ShareGroupAdmin;
   readonly queries: EngineQueries;
   readonly readStats: () => ReturnType<typeof engineStats>;
 }
@@ -39,9 +39,21 @@ export function createAdminComponents(
 ): AdminComponents {
   const { options, storage, otherStorages, meta, clock, logger, permissions, traces, events, cluster, losses } = deps;
   const { retained, delayedStore, shards, layout, plan, dispatched, reader, cursors, knownEndOf, registry } = deps;
-  const { sharePolicies, index, discards, stats, queueBudget, offlineIndex, shares, dispatcher, replays } = deps;
+  const { sharePolicies, index, discards, stats, queueBudget, offlineIndex, shareDispatcher, dispatcher, replays } =
+    deps;
   const { consumers, liveTopics, publishPath, deadLetters, resender, delayed, silence, follower, writesSettled } = deps;
-  const { queueLetters, catchUp, groups, log, deletions, queues, rewinder, lifecycle, writeTimeout, adoption } = deps;
+  const {
+    queueLetters,
+    catchUp,
+    groupCoordinator,
+    log,
+    deletions,
+    queues,
+    rewinder,
+    lifecycle,
+    writeTimeout,
+    adoption,
+  } = deps;
   const { streams } = shards;
 
   // Changes the streams and the number of message shards while the broker runs.
@@ -70,12 +82,12 @@ export function createAdminComponents(
     prepareRetention: (policies) => prepareLowerRetention(policies, deps),
   });
   // Reports and configures the share groups.
-  const shareGroups = new ShareGroupAdmin({
+  const groupAdmin = new ShareGroupAdmin({
     log,
     logger,
     shards,
     index,
-    shares,
+    shareDispatcher,
     sharePolicies,
     queues,
     acl: permissions.acl,
@@ -121,8 +133,8 @@ export function createAdminComponents(
     stats,
     log,
     deletions,
-    shareGroups,
-    queues: new QueueAdmin(shareGroups, queueLetters, deps.calls),
+    groupAdmin,
+    queues: new QueueAdmin(groupAdmin, queueLetters, deps.calls),
     deletionPreview: new DeletionPreview({ log, queues, delayedStore }),
     backlogRanking: new BacklogRanking(log),
     sizeLimit: deps.retention.sizeLimit,
@@ -138,7 +150,7 @@ export function createAdminComponents(
       registry,
       lifecycle,
       index,
-      groups,
+      groupCoordinator,
       replays,
       retained,
       delayedStore,
@@ -153,5 +165,5 @@ export function createAdminComponents(
       silence,
     });
 
-  return { streamChanges, shareGroups, queries, readStats };
+  return { streamChanges, groupAdmin, queries, readStats };
 }

@@ -13,7 +13,8 @@ export function createCompaction(
   deps: EngineContext & DeliveryComponents & PublishingComponents & QueueComponents,
 ): LogCompaction {
   const { clock, logger, storage, meta, cluster, registry, shards, cursors, endOf, handoverRecord } = deps;
-  const { shares, publishPath, hasAbandonedAppend, groups, checkpoints, deletions, queueStore } = deps;
+  const { shareDispatcher, publishPath, hasAbandonedAppend, groupCoordinator, checkpoints, deletions, queueStore } =
+    deps;
   const { tenant, compactionIntervalMs: intervalMs } = deps.options;
 
   // Reports what the readers of this broker need.
@@ -21,7 +22,7 @@ export function createCompaction(
     clock,
     cluster,
     registry,
-    backlogs: () => shares.backlogs(),
+    backlogs: () => shareDispatcher.backlogs(),
     horizons: () => publishPath.settledEnds().map((end, shard) => Math.min(end, endOf(shard))),
     checkpointEnds: () => checkpoints.storedEnds,
     discardsCounted: () => deletions.counted(),
@@ -35,7 +36,7 @@ export function createCompaction(
     tenant,
     cluster,
     participant,
-    groups,
+    groupCoordinator,
     handoverRecord,
     storedGroups,
     cursors,

@@ -29,7 +29,7 @@ export function createDeadLetterComponents(
   later: LaterComponents,
 ): DeadLetterComponents {
   const { options, storage, meta, clock, logger, events, cluster, losses, shards, endOf } = deps;
-  const { sharePolicies, discards, shares, consumers, publishPath } = deps;
+  const { sharePolicies, discards, shareDispatcher, consumers, publishPath } = deps;
   const { tenant } = options;
   const { ids, streams } = shards;
   const log = { clock, storage, ids };
@@ -46,7 +46,7 @@ export function createDeadLetterComponents(
     shards,
     shard,
     sharePolicies,
-    shares,
+    shareDispatcher,
     discards,
     jobIds,
     uptime: deps.uptime,
@@ -79,7 +79,7 @@ export function createDeadLetterComponents(
     consumers,
     sharePolicies,
     endOf,
-    shares,
+    shareDispatcher,
     importToQueues: () => queueLetters.refresh().then(() => queueLetters.isEnabled),
   });
   // Where those are, by owner.

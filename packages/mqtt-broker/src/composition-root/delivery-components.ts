@@ -50,7 +50,7 @@ export interface DeliveryComponents {
   readonly jobIds: JobIds;
   readonly jobs: JobRecovery;
   readonly jobMemory: JobMemory;
-  readonly shares: ShareDispatcher;
+  readonly shareDispatcher: ShareDispatcher;
   readonly delegation: ShardDelegation;
   readonly changedSubscriptions: ChangedSubscriptions;
   readonly largeMessages: LargeMessageBackpressure;
@@ -125,7 +125,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     clock,
     stats,
     jobIds,
-    onCapacity: (consumer) => shares.onCapacity(consumer),
+    onCapacity: (consumer) => shareDispatcher.onCapacity(consumer),
     options: { inflightMax, queuedBytesMax },
   });
   // The attempts and due times of the jobs that have failed.
@@ -142,7 +142,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   // The memory for the running jobs of work().
   const jobMemory = new JobMemory({ clock, logger, options });
   // Picks the member of a share group that receives a message.
-  const shares = new ShareDispatcher({
+  const shareDispatcher = new ShareDispatcher({
     options,
     clock,
     logger,
@@ -172,7 +172,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     cluster,
     sharePolicies,
     options,
-    shares,
+    shareDispatcher,
     jobIds,
     jobStore,
     crashGuard,
@@ -183,7 +183,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     clock,
     cluster,
     index,
-    shares,
+    shareDispatcher,
     shards,
     cursors,
     ends: () => dispatched.ends(),
@@ -205,7 +205,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   const dispatcher = new Dispatcher({
     orders,
     index,
-    shares,
+    shareDispatcher,
     stats,
     shards,
     inProcessSubscribers,
@@ -274,7 +274,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     jobIds,
     jobs,
     jobMemory,
-    shares,
+    shareDispatcher,
     delegation,
     changedSubscriptions,
     largeMessages,

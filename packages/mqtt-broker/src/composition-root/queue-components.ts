@@ -31,7 +31,7 @@ export interface QueueComponents {
   readonly scanBacklog: () => void;
   readonly checkpoints: IndexCheckpoints;
   readonly forwarded: ForwardedMessageDelivery;
-  readonly groups: GroupCoordinator;
+  readonly groupCoordinator: GroupCoordinator;
   readonly workerRegistry: WorkerRegistry;
   readonly log: BacklogDeps & QueueQueriesDeps & StreamQueriesDeps;
   readonly retention: RetentionMonitor;
@@ -52,7 +52,7 @@ export function createQueueComponents(
 ): QueueComponents {
   const { options, storage, meta, clock, logger, permissions, cluster, shards, sessionLogManager } = deps;
   const { lowWatermarks, dispatched, reader, cursors, handoverRecord, groupNames, endOf, registry } = deps;
-  const { sharePolicies, index, discards, stats, offlineIndex, inboxes, shares, delegation, replays } = deps;
+  const { sharePolicies, index, discards, stats, offlineIndex, inboxes, shareDispatcher, delegation, replays } = deps;
   const { streamReader, publishPath, deadLetterIndex, logSize } = deps;
   const { tenant, indexCheckpointBytes, queuedBytesMax } = options;
   const { ids } = shards;
@@ -70,7 +70,7 @@ export function createQueueComponents(
     logger,
     reader,
     index,
-    shares,
+    shareDispatcher,
     offlineIndex,
     shards,
     onFinished: () => resumeAfterScan.begin(),
@@ -90,7 +90,7 @@ export function createQueueComponents(
     cursors,
     logSize,
     sessions: () => registry.values(),
-    groups: () => groups.owners(), // created below
+    groups: () => groupCoordinator.owners(), // created below
   });
   // Delivers what a remote group coordinator sends for a local member.
   const forwarded = new ForwardedMessageDelivery({
@@ -102,14 +102,14 @@ export function createQueueComponents(
     consumerOf: (clientId) => registry.get(clientId) ?? workerRegistry.get(clientId), // created below
   });
   // The members of the share groups, across the cluster.
-  const groups: GroupCoordinator = new GroupCoordinator({
+  const groupCoordinator: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
     options: { tenant, queuedBytesMax },
     cluster,
     lowWatermarks,
     index,
-    shares,
+    shareDispatcher,
     cursors,
     groupNames,
     clientRequests: deps.clientRequests,
@@ -137,7 +137,7 @@ export function createQueueComponents(
   // The workers of work().
   const workerRegistry: WorkerRegistry = new WorkerRegistry(
     { epoch: cluster.epoch, jobIds: deps.jobIds, jobMemory: deps.jobMemory },
-    { clock, index, groups, shares, inboxes, jobs: deps.jobs },
+    { clock, index, groupCoordinator, shareDispatcher, inboxes, jobs: deps.jobs },
   );
   const log = {
     clock,
@@ -152,7 +152,7 @@ export function createQueueComponents(
     counter: reader.counter,
     ends: () => dispatched.ends(),
     sessions: registry,
-    shares,
+    shareDispatcher,
     deadLetterIndex,
   };
   // Drops the queued messages and dead letters that retention has deleted.
@@ -173,7 +173,7 @@ export function createQueueComponents(
   const deletions: DeletionRecorder = new DeletionRecorder({
     sessionExpirySecondsMax: options.sessionExpirySecondsMax,
     log,
-    groups,
+    groupCoordinator,
     cluster,
     permissions,
     discards,
@@ -195,8 +195,8 @@ export function createQueueComponents(
     index,
     announcer: cluster.announcer,
     sharePolicies,
-    shares,
-    groups,
+    shareDispatcher,
+    groupCoordinator,
     knownEnds: () => dispatched.knownEnds(),
     ends: () => dispatched.ends(),
     catchUp: () => catchUp.all(),
@@ -220,7 +220,7 @@ export function createQueueComponents(
     scanBacklog,
     checkpoints,
     forwarded,
-    groups,
+    groupCoordinator,
     workerRegistry,
     log,
     retention,

@@ -52,9 +52,10 @@ export function createSessionComponents(
 ): SessionComponents {
   const { options, storage, clock, logger, onProgress, permissions, events, limitReporter, cluster, retained } = deps;
   const { delayedStore, shards, sessionStore, lowWatermarks, dispatched, reader, cursors, registry, index } = deps;
-  const { stats, queueBudget, offlineIndex, inboxes, shares, changedSubscriptions, dispatcher, replays } = deps;
+  const { stats, queueBudget, offlineIndex, inboxes, shareDispatcher, changedSubscriptions, dispatcher, replays } =
+    deps;
   const { pendingRetained, retainedReader, retainedOnSubscribe, publishPath, presence, writesSettled } = deps;
-  const { hasAbandonedAppend, logSize, checkpoints, groups, retention, deletions, queues } = deps;
+  const { hasAbandonedAppend, logSize, checkpoints, groupCoordinator, retention, deletions, queues } = deps;
   const { tenant } = options;
 
   // The log of QoS 2 handshakes.
@@ -98,7 +99,7 @@ export function createSessionComponents(
     pendingStarts: deps.pendingStarts,
     orders: deps.orders,
     sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
-    groups,
+    groupCoordinator,
     queues,
     remoteWorkers: new RemoteWorkers({ sharePolicies: deps.sharePolicies, inboxes, options }),
     replays,
@@ -121,8 +122,8 @@ export function createSessionComponents(
     index,
     subscriptions,
     changedSubscriptions,
-    groups,
-    shares,
+    groupCoordinator,
+    shareDispatcher,
     inboxes,
     retainedReader,
     retainedOnSubscribe,
@@ -145,7 +146,7 @@ export function createSessionComponents(
     sessions: () => registry.values(),
     onLoginChanged: (session, previous) => deletions.onLoginChanged(session, previous),
     onCapacity: (session) => {
-      groups.connected(session); // a previously denied topic may now be allowed
+      groupCoordinator.connected(session); // a previously denied topic may now be allowed
       routing.onCapacity(session);
     },
   });
@@ -220,7 +221,7 @@ export function createSessionComponents(
     permissions,
     pendingRetained,
     cursors,
-    shares,
+    shareDispatcher,
     replays,
     onCapacity: (session) => routing.onCapacity(session),
     onFenced: (session) => lifecycle.fenced(session),
@@ -233,7 +234,7 @@ export function createSessionComponents(
     lifecycle,
     factory,
     subscriptions,
-    groups,
+    groupCoordinator,
     checkpoints,
     cursors,
     replays,

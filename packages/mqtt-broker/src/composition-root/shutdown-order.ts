@@ -86,7 +86,7 @@ export interface EngineComponents {
   readonly streamChanges: Closable;
   readonly queueRetention: Closable;
   readonly uptime: AsyncClosable;
-  readonly shareGroups: Closable;
+  readonly groupAdmin: Closable;
   readonly queueStore: Closable;
   readonly resender: Closable;
   readonly deadLetters: Closable;
@@ -99,14 +99,14 @@ export interface EngineComponents {
   readonly backlogScan: Closable;
   readonly compaction: Closable;
   readonly sessionStore: SessionStore;
-  readonly groups: GroupCoordinator;
+  readonly groupCoordinator: GroupCoordinator;
   readonly wills: Closable;
   readonly lifecycle: AsyncClosable;
   readonly forwarded: Closable;
   readonly exclusive: AsyncClosable;
   readonly recordCleanup: Closable;
   readonly liveTopics: Closable;
-  readonly shares: Closable;
+  readonly shareDispatcher: Closable;
   readonly replays: Closable;
   readonly consumers: Closable;
   readonly largeMessages: Closable;
@@ -135,14 +135,14 @@ export async function closeEngine(
   engine: EngineComponents,
   sessions: 'recovered' | 'partly recovered' = 'recovered',
 ): Promise<void> {
-  const { clock, logger, publishPath, retained, delayedStore, groups } = engine;
+  const { clock, logger, publishPath, retained, delayedStore, groupCoordinator } = engine;
   /** Stops retrying appends for good, and resolves when they have finished. `retained` also stops expiring messages. */
   const finishAppends = () =>
     Promise.all([publishPath.log.stopRetriesAndDrain(), retained.close(), delayedStore.stopRetriesAndDrain()]);
   const persistState = [
     () => engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT), // so that the next startup reads no messages
     () => engine.checkpoints.close(),
-    () => engine.handoverRecord.leave(groups),
+    () => engine.handoverRecord.leave(groupCoordinator),
     () => engine.cursors.close(), // commits the final cursors, and ends the periodic snapshots
     () => Promise.all([engine.saveInflight(), engine.retention.close(), engine.uptime.close()]),
   ];
@@ -151,7 +151,7 @@ export async function closeEngine(
     // 3. Stop the background work, and shorten the waits for storage and metadata.
     () => engine.streamChanges.close(),
     () => engine.queueRetention.close(),
-    () => engine.shareGroups.close(),
+    () => engine.groupAdmin.close(),
     () => engine.queueStore.close(),
     () => engine.resender.close(),
     () => engine.presence.stop(),
@@ -166,7 +166,7 @@ export async function closeEngine(
       ),
 
     // 4. Stop the groups and sessions. Step 1 has disconnected the clients, which triggered their wills.
-    () => groups.close(), // first, so that no message is dispatched to a member that is about to leave
+    () => groupCoordinator.close(), // first, so that no message is dispatched to a member that is about to leave
     () => engine.wills.close(), // a due will gets its first attempt; a retry is left to the next startup
     () => engine.lifecycle.close(), // stops the sessions' timers, and awaits their last writes to sessionStore
     () => engine.presence.close(), // after the last disconnect
@@ -177,7 +177,7 @@ export async function closeEngine(
     () => engine.recordCleanup.close(),
     () => engine.liveTopics.close(),
     () => publishPath.unfollow(), // stops reading the peers' messages from the log; it can still publish
-    () => engine.shares.close(),
+    () => engine.shareDispatcher.close(),
     () => engine.deadLetters.close(), // a message whose dead letter is not stored holds back its group's cursor
     () => engine.queueLetters.close(), // after the last acknowledgement of a retried job
     () => engine.replays.close(),

@@ -70,8 +70,8 @@ interface StartupComponents {
   readonly index: SessionIndex;
   readonly offlineIndex: OfflineIndex;
   readonly publishPath: PublishPath;
-  readonly shares: ShareDispatcher;
-  readonly groups: GroupCoordinator;
+  readonly shareDispatcher: ShareDispatcher;
+  readonly groupCoordinator: GroupCoordinator;
   readonly checkpoints: IndexCheckpoints;
   readonly unreleased: UnreleasedPackets;
   readonly sender: SessionSender;
@@ -110,15 +110,15 @@ export async function startEngine(recoveredState: OpenedLog, engine: StartupComp
 
 /** Starts the timers of `cursors`, which call these callbacks. */
 function startCursors(engine: StartupComponents): void {
-  const { cursors, groups, registry, publishPath, checkpoints, offlineIndex, unreleased } = engine;
+  const { cursors, groupCoordinator, registry, publishPath, checkpoints, offlineIndex, unreleased } = engine;
   cursors.start({
-    groups: () => groups.owners(),
+    groups: () => groupCoordinator.owners(),
     sessions: () => registry.deliveries(),
     settledEnds: () => publishPath.settledEnds(),
-    areComplete: () => groups.hasAllCursors && !groups.awaitsMembers,
+    areComplete: () => groupCoordinator.hasAllCursors && !groupCoordinator.awaitsMembers,
     onInterval: () => {
-      groups.review();
-      if (groups.hasAllCursors) void checkpoints.cleanUp();
+      groupCoordinator.review();
+      if (groupCoordinator.hasAllCursors) void checkpoints.cleanUp();
       checkpoints.writeIfDue();
       engine.retention.pollIfDue();
       engine.queueLetters.poll();
@@ -181,8 +181,8 @@ function followPeers({ shards, follower, retained, cluster }: StartupComponents)
 
 /** Returns all callbacks that `cluster` has into the engine. */
 function peerHandlers(engine: StartupComponents): PeerHandlers {
-  const { publishPath, index, sender, registry, dispatched, retained, groups, silence } = engine;
-  const { adoption, delayed, streamChanges, shares, writeTimeout } = engine;
+  const { publishPath, index, sender, registry, dispatched, retained, groupCoordinator, silence } = engine;
+  const { adoption, delayed, streamChanges, shareDispatcher, writeTimeout } = engine;
   return {
     onMessage: (message, from) => publishPath.onPeerMessage(message, from),
     onFilterChanged: (filter) => index.forgetMatches(filter),
@@ -192,20 +192,20 @@ function peerHandlers(engine: StartupComponents): PeerHandlers {
     sessions: () => registry.durable,
     retainedWrites: retained,
     publisher: (clientId) => registry.get(clientId)?.link,
-    onGroupFrame: (frame, from) => groups.onFrame(frame, from),
+    onGroupFrame: (frame, from) => groupCoordinator.onFrame(frame, from),
     onCompactionFrame: (content, from) => engine.compaction.onFrame(content, from),
     onActivityFrame: (content, from) => silence.onFrame(content, from),
     onChange: () => {
       silence.onBrokersChanged();
       retained.onBrokersChanged();
       engine.presence.onBrokersChanged();
-      groups.onBrokersChanged();
+      groupCoordinator.onBrokersChanged();
       adoption.check();
       delayed.reschedule();
       streamChanges.check();
     },
     onCheck: () => {
-      shares.onAnyCapacity(); // remote members may have capacity again
+      shareDispatcher.onAnyCapacity(); // remote members may have capacity again
       writeTimeout.check();
     },
   };

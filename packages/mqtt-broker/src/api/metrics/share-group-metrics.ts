@@ -11,16 +11,16 @@ const OTHER = '+other';
 
 const sum = (one: number, other: number): number => one + other;
 
-export function registerShareGroupMetrics(metrics: MetricsRegistry, groups: ShareGroupAdmin): void {
+export function registerShareGroupMetrics(metrics: MetricsRegistry, groupAdmin: ShareGroupAdmin): void {
   if (metrics === nullMetrics) return;
-  void groups.measurePeriodically();
+  void groupAdmin.measurePeriodically();
   const labelled = new Set<string>();
   // An autoscaler must not mistake an unknown backlog for an empty one, so only a queue's coordinator reports it.
   const ifKnown = (status: ShareGroupStatus, figure: number) =>
-    !status.isQueue || groups.hasBacklog(status) ? figure : undefined;
+    !status.isQueue || groupAdmin.hasBacklog(status) ? figure : undefined;
   const byGroup = (figureOf: (status: ShareGroupStatus) => number | undefined, combine: typeof sum) => () => {
-    const values = new Map(Array.from(groups.deadLetterCounts().keys(), (group) => [group, 0]));
-    const statuses = [...groups.current()];
+    const values = new Map(Array.from(groupAdmin.deadLetterCounts().keys(), (group) => [group, 0]));
+    const statuses = [...groupAdmin.current()];
     const existing = new Set(statuses.map(({ group }) => group));
     for (const group of labelled) if (!existing.has(group)) labelled.delete(group);
     for (const status of statuses) {
@@ -48,7 +48,7 @@ export function registerShareGroupMetrics(metrics: MetricsRegistry, groups: Shar
   );
   metrics.counter(
     { name: 'mqtt_share_group_dead_letters_total', help: 'Messages that were stored as dead letters.' },
-    () => toSamples(groups.deadLetterCounts()),
+    () => toSamples(groupAdmin.deadLetterCounts()),
   );
 }
 

@@ -22,31 +22,31 @@ export interface WorkerQueue {
 
 /** Declares the queues of workers, and holds their memberships on one broker instance. */
 export class WorkerHost {
-  readonly #groups: ShareGroupAdmin;
+  readonly #groupAdmin: ShareGroupAdmin;
   readonly #registry: WorkerRegistry;
   readonly #consumers = new Set<WorkerConsumer>();
   #isClosed = false;
 
-  constructor(groups: ShareGroupAdmin, registry: WorkerRegistry) {
-    this.#groups = groups;
+  constructor(groupAdmin: ShareGroupAdmin, registry: WorkerRegistry) {
+    this.#groupAdmin = groupAdmin;
     this.#registry = registry;
-    groups.onPolicyChange(() => this.#leaveMissingQueues());
+    groupAdmin.onPolicyChange(() => this.#leaveMissingQueues());
   }
 
   /** Errors: those of ShareGroupAdmin.declare(). */
   async declare({ queue, resets, concurrency }: WorkerQueue): Promise<void> {
-    const entry = this.#groups.configured(queue.group);
+    const entry = this.#groupAdmin.configured(queue.group);
     if (entry?.retryDelayMs === null)
       throw new MqttError(
         'QUEUE_CONFLICT',
         `the configuration declares the queue ${queue.group} without the retries that work() needs: set retryDelayMs and deliveriesMax in its entry, or remove the entry`,
       );
-    const stored = this.#groups.declaration(queue.group);
+    const stored = this.#groupAdmin.declaration(queue.group);
     const defaults = stored?.retryDelayMs === undefined && NEW_QUEUE_DEFAULTS; // a queue may retry without a limit
     const reset = Object.fromEntries(resets.map((option) => [option, Reflect.get(NEW_QUEUE_DEFAULTS, option) ?? null]));
     const kept = withOptions({ ...queue, ...defaults, ...withoutUndefined(stored ?? {}) }, reset);
     const base = concurrency > (kept.inflightMax ?? QUEUE_INFLIGHT_MAX) ? { ...kept, inflightMax: concurrency } : kept;
-    await this.#groups.declare({ ...withOptions(base, entry ?? {}), ...queue });
+    await this.#groupAdmin.declare({ ...withOptions(base, entry ?? {}), ...queue });
     await this.#registry.prepare();
   }
 
@@ -78,7 +78,7 @@ export class WorkerHost {
   }
 
   #exists({ group, filter }: GroupName): boolean {
-    return this.#groups.declaration(group)?.filter === filter;
+    return this.#groupAdmin.declaration(group)?.filter === filter;
   }
 }
 

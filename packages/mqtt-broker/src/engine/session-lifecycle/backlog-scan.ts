@@ -25,7 +25,7 @@ export interface BacklogScanDeps {
   readonly logger: Logger;
   readonly reader: CachedPageReader;
   readonly index: SessionIndex;
-  readonly shares: ShareDispatcher;
+  readonly shareDispatcher: ShareDispatcher;
   readonly offlineIndex: OfflineIndex;
   readonly shards: OpenShards;
   /** Called when a scan finishes or fails. Waiting sessions then proceed, or wait for the next scan. */
@@ -132,10 +132,10 @@ export class BacklogScan {
 
   /** Bypasses the match cache, from which the topics of a backlog would evict those in use. */
   #filtersOf(topicName: string): FilterOffsets[] {
-    const { index, shares } = this.#deps;
+    const { index, shareDispatcher } = this.#deps;
     const filters = index.filtersOf(topicName).flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
-    for (const group of shares.isCoordinator ? index.groupsMatching(topicName) : []) {
-      const backlog = shares.backlogOf(group);
+    for (const group of shareDispatcher.isCoordinator ? index.groupsMatching(topicName) : []) {
+      const backlog = shareDispatcher.backlogOf(group);
       if (backlog.isDurable) filters.push(backlog.places);
     }
     return filters;

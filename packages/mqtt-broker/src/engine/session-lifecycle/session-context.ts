@@ -55,7 +55,7 @@ export interface SessionFactoryDeps {
   readonly permissions: CurrentPermissions;
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
-  readonly shares: Pick<ShareDispatcher, 'deadLetterWriter'>;
+  readonly shareDispatcher: Pick<ShareDispatcher, 'deadLetterWriter'>;
   readonly replays: Pick<ReplaySubscriptions, 'isBefore'>;
   readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
@@ -124,7 +124,7 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
   }
 
   deadLetterWriter(assignment: Assignment): DeadLetterWriter | undefined {
-    return this.#broker.shares.deadLetterWriter(this.session, assignment);
+    return this.#broker.shareDispatcher.deadLetterWriter(this.session, assignment);
   }
 
   mayRead(client: ClientIdentity, topicName: string): boolean {

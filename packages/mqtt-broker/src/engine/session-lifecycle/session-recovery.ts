@@ -49,7 +49,7 @@ interface SessionRecoveryDeps {
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
   readonly subscriptions: SubscribeHandler;
-  readonly groups: GroupCoordinator;
+  readonly groupCoordinator: GroupCoordinator;
   readonly checkpoints: IndexCheckpoints;
   readonly cursors: CursorCommitter;
   readonly replays: ReplaySubscriptions;
@@ -90,7 +90,7 @@ export class SessionRecovery {
       onProgress?.(`recovering sessions, ${this.#deps.registry.size} of ${sessions.length} so far`);
     }
     assert(this.#deps.registry.size === sessions.length, 'every stored session must be restored');
-    await this.#deps.groups.restore(onProgress);
+    await this.#deps.groupCoordinator.restore(onProgress);
   }
 
   async #restorePage(page: readonly StoredSession[], state: RecoveredState): Promise<void> {

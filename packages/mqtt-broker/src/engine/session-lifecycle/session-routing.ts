@@ -23,8 +23,8 @@ interface SessionRoutingDeps {
   readonly index: SessionIndex;
   readonly subscriptions: SubscribeHandler;
   readonly changedSubscriptions: ChangedSubscriptions;
-  readonly groups: GroupCoordinator;
-  readonly shares: ShareDispatcher;
+  readonly groupCoordinator: GroupCoordinator;
+  readonly shareDispatcher: ShareDispatcher;
   readonly inboxes: MemberInboxes;
   readonly retainedReader: PagedRetainedDelivery;
   readonly orders: SessionOrders;
@@ -47,11 +47,11 @@ export class SessionRouting {
 
   /** Resumes delivery to a session that has free capacity or a connection again. */
   onCapacity(session: Session): void {
-    const { orders, retainedReader, shares, replays, inboxes } = this.#deps;
+    const { orders, retainedReader, shareDispatcher, replays, inboxes } = this.#deps;
     orders.of(session)?.advance();
     retainedReader.resume(session);
     inboxes.onCapacity(session);
-    shares.onCapacity(session);
+    shareDispatcher.onCapacity(session);
     replays.resume(session);
   }
 
@@ -61,21 +61,21 @@ export class SessionRouting {
     assert(session.link !== undefined, 'an online session must have a connection');
     index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
     retainedOnSubscribe.onStarted(session, pendingRetained.started(session));
-    this.#deps.groups.connected(session);
+    this.#deps.groupCoordinator.connected(session);
     this.onCapacity(session);
   }
 
   /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
     this.#deps.orders.of(session)?.onDisconnected();
-    this.#deps.groups.connected(session);
+    this.#deps.groupCoordinator.connected(session);
     this.#deps.inboxes.onDisconnected(session);
   }
 
   /** Called when a worker stops or resumes taking jobs. Those that it has not been sent go back to the queue. */
   onJobsPaused(session: Session): void {
     this.#deps.inboxes.onUnsubscribed(session);
-    this.#deps.groups.connected(session);
+    this.#deps.groupCoordinator.connected(session);
     this.onCapacity(session);
   }
 

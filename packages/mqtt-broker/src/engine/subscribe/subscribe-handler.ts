@@ -75,7 +75,7 @@ export interface SubscribeHandlerDeps {
   /** Returns the highest log end known to this broker, by message shard. */
   readonly knownEnds: () => readonly number[];
   readonly pendingStarts: PendingStarts;
-  readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
+  readonly groupCoordinator: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
   readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
   readonly remoteWorkers: RemoteWorkers;
   readonly replays: ReplaySubscriptions;
@@ -319,7 +319,7 @@ export class SubscribeHandler {
     for (const { record } of granted) {
       const target = session.subscriptions.get(record.topicFilter)?.target;
       if (target?.kind === 'replay') this.#deps.replays.granted(session, record, this.#deps.onRestarted);
-      if (target?.kind === 'shared') this.#deps.groups.joined(target);
+      if (target?.kind === 'shared') this.#deps.groupCoordinator.joined(target);
     }
   }
 
@@ -761,7 +761,7 @@ export class SubscribeHandler {
     if (target.kind === 'exclusive') this.#exclusive.set(target.filter, session);
     if (target.kind === 'shared') this.#deps.index.addShared(target, subscription);
     else if (!this.#deps.pendingStarts.has(session, target.filter)) this.#deps.index.add(target.filter, subscription);
-    const { announcer, changedSubscriptions, groups } = this.#deps;
+    const { announcer, changedSubscriptions, groupCoordinator } = this.#deps;
     if (before !== undefined && kindBefore !== undefined)
       changedSubscriptions.replaced(session, before, { kind: kindBefore, qos: record.qos });
     const kind = this.#kindOf(session, { target, record });
@@ -770,7 +770,7 @@ export class SubscribeHandler {
     if (kindBefore === 'live' && kind === 'kept') changedSubscriptions.releaseLive(target.filter);
     else if (kindBefore !== undefined) announcer.release(target.filter, kindBefore);
     if (target.kind !== 'shared') return isKnown;
-    return groups.register(target, subscription, replay === 'resume' ? 'known' : 'new').then(() => isKnown);
+    return groupCoordinator.register(target, subscription, replay === 'resume' ? 'known' : 'new').then(() => isKnown);
   }
 
   /**
@@ -801,7 +801,7 @@ export class SubscribeHandler {
     const { target } = held;
     if (target.kind === 'shared') {
       assert(this.#deps.index.removeShared(target, session), 'an active subscription must be in the index');
-      this.#deps.groups.left(target, session);
+      this.#deps.groupCoordinator.left(target, session);
       this.#deps.announcer.release(target.filter, this.#kindOf(session, held));
     } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
     else {

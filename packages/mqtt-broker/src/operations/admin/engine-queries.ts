@@ -79,7 +79,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly offlineSessions: OfflineSessions;
   readonly backlogRanking: BacklogRanking;
   readonly sizeLimit: SizeLimitDetector;
-  readonly shareGroups: ShareGroupAdmin;
+  readonly groupAdmin: ShareGroupAdmin;
   readonly queues: QueueAdmin;
   readonly discards: DiscardRecorder;
   readonly deletions: DeletionRecorder;
@@ -207,7 +207,7 @@ export class EngineQueries {
 
   /** The shared subscriptions, with their members, backlog and dead letters. */
   get shareGroups(): ShareGroupAdmin {
-    return this.#deps.shareGroups;
+    return this.#deps.groupAdmin;
   }
 
   /** @internal */

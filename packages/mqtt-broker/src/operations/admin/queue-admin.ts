@@ -41,14 +41,14 @@ const FILTER_LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
  * can fail with INVALID_ARGUMENT, QUEUE_UNAVAILABLE, ENGINE_CLOSED, StorageError or MetaError.
  */
 export class QueueAdmin {
-  readonly #groups: ShareGroupAdmin;
+  readonly #groupAdmin: ShareGroupAdmin;
   readonly #letters: QueueDeadLetters;
   readonly #calls: PendingCalls;
 
   /** @internal */
   constructor(groups: ShareGroupAdmin, letters: QueueDeadLetters, calls: PendingCalls) {
     this.#calls = calls;
-    this.#groups = groups;
+    this.#groupAdmin = groups;
     this.#letters = letters;
   }
 
@@ -69,7 +69,9 @@ export class QueueAdmin {
    */
   async add(name: string, options: QueueOptions & { readonly replacesFilter?: string | undefined }): Promise<void> {
     const { replacesFilter, ...given } = check.object('options', options);
-    await this.#calls.track(this.#groups.declare(this.resolve(check.string('name', name), given), { replacesFilter }));
+    await this.#calls.track(
+      this.#groupAdmin.declare(this.resolve(check.string('name', name), given), { replacesFilter }),
+    );
   }
 
   /**
@@ -77,7 +79,7 @@ export class QueueAdmin {
    * QUEUE_CONFLICT.
    */
   delete(name: string): Promise<boolean> {
-    return this.#calls.track(this.#groups.delete(name));
+    return this.#calls.track(this.#groupAdmin.delete(name));
   }
 
   /** Lists one page of dead letters. Errors: QUEUE_NOT_FOUND. */
@@ -128,13 +130,13 @@ export class QueueAdmin {
   async retrying(name: string, query: RetryingQuery): Promise<RetryingPage> {
     const { topicFilter } = query;
     await this.#checked(name, topicFilter === undefined ? 'all' : { topicFilter });
-    return this.#groups.retrying(name, query);
+    return this.#groupAdmin.retrying(name, query);
   }
 
   /** @internal Returns the declaration that add() would store, without validating it. */
   resolve(group: string, options: QueueOptions, { withDefaults = true } = {}): QueueDeclaration {
-    const entry = { ...this.#groups.configured(group), group, filter: options.filter };
-    const before = this.#groups.declaration(group) ?? (withDefaults ? initialPolicy(entry) : { group });
+    const entry = { ...this.#groupAdmin.configured(group), group, filter: options.filter };
+    const before = this.#groupAdmin.declaration(group) ?? (withDefaults ? initialPolicy(entry) : { group });
     const opened = options.consumers === null && { consumers: undefined }; // declare() keeps omitted consumers
     return { ...withOptions(before, options), ...opened, group } as QueueDeclaration; // declare() refuses a missing filter
   }
@@ -148,13 +150,13 @@ export class QueueAdmin {
 
   async #find(group: string | undefined): Promise<QueueStatus[]> {
     await this.#letters.refresh();
-    const statuses = (await this.#groups.list({ group, onlyQueues: true })).filter(({ isQueue }) => isQueue);
+    const statuses = (await this.#groupAdmin.list({ group, onlyQueues: true })).filter(({ isQueue }) => isQueue);
     const byName = new Map(statuses.map((one) => [one.group, one]));
     const counts = this.#letters.counts();
     const names = [...new Set([...byName.keys(), ...counts.keys()])].filter((name) => (group ?? name) === name);
     return names.sort().map((name) => {
       const { jobs, members: workers = [], warnings = [] } = byName.get(name) ?? {};
-      const queue = this.#groups.declaration(name);
+      const queue = this.#groupAdmin.declaration(name);
       return { name, options: queue && optionsOf(queue), jobs, deadLetters: counts.get(name) ?? 0, workers, warnings };
     });
   }
@@ -167,7 +169,7 @@ export class QueueAdmin {
         'QUEUE_UNAVAILABLE',
         'a node runs release 0.5, in which dead letters can only be resent all at once (groups resend): finish the upgrade',
       );
-    if (this.#groups.declaration(name) !== undefined) return selection;
+    if (this.#groupAdmin.declaration(name) !== undefined) return selection;
     await this.#letters.refresh();
     if (this.#letters.counts().has(name)) return selection;
     throw new MqttError('QUEUE_NOT_FOUND', `there is no queue ${JSON.stringify(name)}`);

@@ -51,7 +51,7 @@ export interface ShareGroupAdminDeps {
   readonly logger: Logger;
   readonly shards: Pick<MessageShards, 'current' | 'streams'>;
   readonly index: SessionIndex;
-  readonly shares: ShareDispatcher;
+  readonly shareDispatcher: ShareDispatcher;
   readonly sharePolicies: ShareGroupPolicies;
   readonly queues: DeclaredQueues;
   readonly acl: Acl | undefined;
@@ -158,8 +158,8 @@ export class ShareGroupAdmin {
     check.string('group', group ?? '');
     check.string('after', after);
     check.integer('limit', limit ?? 0);
-    const { log, shares, deadLetterCounter, queueLetters } = this.#deps;
-    const { isCoordinator } = shares;
+    const { log, shareDispatcher, deadLetterCounter, queueLetters } = this.#deps;
+    const { isCoordinator } = shareDispatcher;
     if (isCoordinator)
       await waitAtMost(
         log.clock,
@@ -333,8 +333,8 @@ export class ShareGroupAdmin {
 
   /** @internal Returns advice for a broker whose CPU is saturated, if it dispatches a busy queue alone. */
   dispatcherAdvice(): string | undefined {
-    const { log, shares, shards, sharePolicies } = this.#deps;
-    const rates = [...shares.backlogs()]
+    const { log, shareDispatcher, shards, sharePolicies } = this.#deps;
+    const rates = [...shareDispatcher.backlogs()]
       .filter(({ name, queue }) => queue.allowsParallel && shards.streams.covering(name.filter) === undefined)
       .filter(({ name }) => !sharePolicies.get(name.group)?.parallelDispatch || shards.current.length === 1)
       .map(({ name, queue }) => ({
@@ -359,7 +359,7 @@ export class ShareGroupAdmin {
     const { signal } = this.#closed;
     for (; !signal.aborted; await pause(this.#deps.log.clock, BACKGROUND.intervalMs, signal, 'aligned'))
       await this.#measureAll(
-        Array.from(this.#deps.shares.backlogs(), ({ name }) => name),
+        Array.from(this.#deps.shareDispatcher.backlogs(), ({ name }) => name),
         BACKGROUND.budgetMs,
       );
   }
@@ -370,8 +370,8 @@ export class ShareGroupAdmin {
   }
 
   #names(): Map<string, GroupName> {
-    const { index, shares } = this.#deps;
-    const names = [...index.sharedGroups(), ...Array.from(shares.backlogs(), ({ name }) => name)];
+    const { index, shareDispatcher } = this.#deps;
+    const names = [...index.sharedGroups(), ...Array.from(shareDispatcher.backlogs(), ({ name }) => name)];
     return new Map(names.map((name) => [shareName(name), name]));
   }
 
@@ -433,7 +433,7 @@ export class ShareGroupAdmin {
   }
 
   #acknowledgedOf(name: GroupName): number {
-    return this.#deps.shares.find(name)?.queue.acknowledged ?? 0;
+    return this.#deps.shareDispatcher.find(name)?.queue.acknowledged ?? 0;
   }
 
   #warningsOf(name: GroupName): string[] {
@@ -468,7 +468,7 @@ export class ShareGroupAdmin {
 
   /** The coordinator's backlog includes the shards that it has delegated. */
   #backlogOf(name: GroupName): ShareBacklog | undefined {
-    const backlog = this.#deps.shares.find(name);
+    const backlog = this.#deps.shareDispatcher.find(name);
     return backlog?.isDelegate ? undefined : backlog;
   }
 

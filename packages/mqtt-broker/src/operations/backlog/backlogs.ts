@@ -13,7 +13,7 @@ import { SessionBacklog, type SessionBacklogDeps } from './session-backlog.js';
 export interface BacklogDeps extends SessionBacklogDeps, BacklogCounterDeps {
   readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
   readonly replays: Pick<ReplaySubscriptions, 'of' | 'allOf' | 'storedCursors'>;
-  readonly shares: Pick<ShareDispatcher, 'find' | 'backlogs' | 'isCoordinator'>;
+  readonly shareDispatcher: Pick<ShareDispatcher, 'find' | 'backlogs' | 'isCoordinator'>;
   readonly deadLetterIndex: DeadLetterIndex;
 }
 
@@ -33,7 +33,7 @@ export function owedOnlyBy(session: Session, topicFilters: readonly string[], de
 /** Yields those that read the log. Groups precede sessions, because messages pass from a group to its members. */
 export function* allBacklogs(deps: BacklogDeps): Generator<Backlog> {
   yield* deps.deadLetterIndex.backlogs();
-  for (const group of deps.shares.backlogs()) if (group.isDurable) yield new GroupBacklog(group, deps.shards);
+  for (const group of deps.shareDispatcher.backlogs()) if (group.isDurable) yield new GroupBacklog(group, deps.shards);
   for (const session of deps.sessions.values()) yield* backlogsOf(session, deps);
 }
 
@@ -41,6 +41,6 @@ export function* allBacklogs(deps: BacklogDeps): Generator<Backlog> {
 export function backlogsNamed(name: string, deps: BacklogDeps): Backlog[] {
   const [, group = '', filter = ''] = /^\$share\/([^/]+)\/(.+)$/s.exec(name) ?? [];
   const session = deps.sessions.get(name);
-  const found = deps.shares.find({ group, filter });
+  const found = deps.shareDispatcher.find({ group, filter });
   return [...(session ? backlogsOf(session, deps) : []), ...(found ? [new GroupBacklog(found, deps.shards)] : [])];
 }

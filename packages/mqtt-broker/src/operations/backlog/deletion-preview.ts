@@ -80,9 +80,9 @@ export class DeletionPreview {
   /** Counts the backlog of the named groups, or of all. Returns undefined unless this broker is the coordinator. */
   async shareGroups(names?: readonly string[], budgetMs = COUNT_MS_MAX): Promise<ShareGroupBacklog[] | undefined> {
     const { log } = this.#deps;
-    if (!log.shares.isCoordinator) return undefined;
+    if (!log.shareDispatcher.isCoordinator) return undefined;
     const wanted = names && new Set(names);
-    const groups = [...log.shares.backlogs()].filter(({ shareName }) => wanted?.has(shareName) !== false);
+    const groups = [...log.shareDispatcher.backlogs()].filter(({ shareName }) => wanted?.has(shareName) !== false);
     const owed = groups.map((group) => new GroupBacklog(group, log.shards).owed(ALL));
     const counts = await new BacklogCounter(log, budgetMs).count(owed);
     return groups.map(({ shareName: name, group }, index) => {
@@ -98,7 +98,7 @@ export class DeletionPreview {
    */
   async ofQueue(queue: QueueDeclaration, keptFilter?: string): Promise<MessageCount | undefined> {
     const { log } = this.#deps;
-    const group = log.shares.isCoordinator ? log.shares.find(queue) : undefined;
+    const group = log.shareDispatcher.isCoordinator ? log.shareDispatcher.find(queue) : undefined;
     if (!group?.isDurable) return undefined;
     const owed = outside(new GroupBacklog(group, log.shards).owed(ALL), keptFilter);
     return totalOf(await new BacklogCounter(log, COUNT_MS_MAX).count([owed]));

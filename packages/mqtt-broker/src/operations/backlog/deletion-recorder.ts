@@ -35,7 +35,7 @@ interface DeletionRecorderDeps {
   readonly discards: DiscardRecorder;
   readonly cluster: Pick<ClusterFacade, 'listed' | 'isSettled' | 'allSupport'>;
   readonly sessionExpirySecondsMax: number;
-  readonly groups: Pick<GroupCoordinator, 'explainRemoval'>;
+  readonly groupCoordinator: Pick<GroupCoordinator, 'explainRemoval'>;
   readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
 }
 
@@ -267,7 +267,7 @@ export class DeletionRecorder {
   #explainRemoval({ clientId }: Session, subscriptions: Iterable<ActiveSubscription>, cause: string): void {
     for (const { target } of subscriptions)
       if (target.kind === 'shared')
-        this.#deps.groups.explainRemoval({ group: target.group, filter: target.filter, clientId }, cause);
+        this.#deps.groupCoordinator.explainRemoval({ group: target.group, filter: target.filter, clientId }, cause);
   }
 
   get #hasPeers(): boolean {

@@ -21,7 +21,7 @@ interface LiveSetCollectorDeps {
   readonly tenant: string;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'listed' | 'firstListed' | 'peerOf' | 'allSupport'>;
   readonly participant: RoundParticipant;
-  readonly groups: Pick<GroupCoordinator, 'hasAllCursors' | 'owners' | 'isReleased'>;
+  readonly groupCoordinator: Pick<GroupCoordinator, 'hasAllCursors' | 'owners' | 'isReleased'>;
   readonly handoverRecord: Pick<HandoverRecord, 'storeKeyed'>;
   readonly storedGroups: StoredGroupNames['read'];
   readonly cursors: Pick<CursorCommitter, 'find'>;
@@ -47,8 +47,8 @@ export class LiveSetCollector {
 
   /** True only on the group coordinator, while all readers are known and all brokers are reachable. */
   get isReady(): boolean {
-    const { cluster, groups, participant } = this.#deps;
-    return groups.hasAllCursors && cluster.allSupport('compaction') && participant.isReady(this.#brokers);
+    const { cluster, groupCoordinator, participant } = this.#deps;
+    return groupCoordinator.hasAllCursors && cluster.allSupport('compaction') && participant.isReady(this.#brokers);
   }
 
   get isLeader(): boolean {
@@ -70,7 +70,7 @@ export class LiveSetCollector {
     const brokers = this.#brokers;
     const askAll = async (request: RoundRequest) =>
       (await Promise.all(brokers.map((epoch) => this.#ask(epoch, request, sets)))).every((step) => step === 'done');
-    const loaded = [...this.#deps.groups.owners()];
+    const loaded = [...this.#deps.groupCoordinator.owners()];
     if (!(await askAll({ step: 'begin', round, brokers, shards: [...sets.keys()] }))) return 'incomplete';
     await this.#addKeyedGroups(sets, loaded);
     await this.#addStoredGroups(sets, new Set(loaded.map(({ consumer }) => consumer)));
@@ -102,7 +102,7 @@ export class LiveSetCollector {
   async #addKeyedGroups(sets: LiveSets, loaded: readonly ShareBacklog[]): Promise<void> {
     const keyed = loaded.filter(({ isKeyed }) => isKeyed);
     if (keyed.length === 0) return;
-    const storedOf = await this.#deps.handoverRecord.storeKeyed(this.#deps.groups);
+    const storedOf = await this.#deps.handoverRecord.storeKeyed(this.#deps.groupCoordinator);
     for (const backlog of keyed) addPins(sets, repetitionPins(backlog, storedOf(backlog), sets));
   }
 

@@ -110,7 +110,7 @@ interface WideBatches {
 /** Finds the local receivers of a message and delivers the message to them. */
 export class Dispatcher {
   readonly #index: SessionIndex;
-  readonly #shares: GroupDispatch;
+  readonly #shareDispatcher: GroupDispatch;
   readonly #stats: DeliveryStats;
   readonly #shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
   readonly #inProcessSubscribers: InProcessSubscribers;
@@ -124,7 +124,7 @@ export class Dispatcher {
 
   constructor(deps: {
     readonly index: SessionIndex;
-    readonly shares: GroupDispatch;
+    readonly shareDispatcher: GroupDispatch;
     readonly stats: DeliveryStats;
     readonly shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
     readonly inProcessSubscribers: InProcessSubscribers;
@@ -136,7 +136,7 @@ export class Dispatcher {
   }) {
     this.#orders = deps.orders;
     this.#index = deps.index;
-    this.#shares = deps.shares;
+    this.#shareDispatcher = deps.shareDispatcher;
     this.#stats = deps.stats;
     this.#shards = deps.shards;
     this.#inProcessSubscribers = deps.inProcessSubscribers;
@@ -160,7 +160,9 @@ export class Dispatcher {
     const shard = stream ?? this.#shards.shardOfTopic(topicName);
     const peers = this.#peerLookup.subscribedPeers(topicName, match.groups.length > 0);
     const isStored =
-      match.isStored || peers?.isStored === true || match.groups.some((group) => this.#shares.needsCursor(group));
+      match.isStored ||
+      peers?.isStored === true ||
+      match.groups.some((group) => this.#shareDispatcher.needsCursor(group));
     const audience = new Audience(shard, stream !== undefined ? 'stream' : isStored ? 'durable' : 'transient', peers);
     match.attachment = audience;
     return audience;
@@ -201,8 +203,8 @@ export class Dispatcher {
   }
 
   #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {
-    for (const group of this.groupsOf(match)) this.#shares.dispatch(message, group, at);
-    if (at !== undefined) this.#shares.dispatchDelegated(message, match.groups, at);
+    for (const group of this.groupsOf(match)) this.#shareDispatcher.dispatch(message, group, at);
+    if (at !== undefined) this.#shareDispatcher.dispatchDelegated(message, match.groups, at);
   }
 
   /**
@@ -226,10 +228,10 @@ export class Dispatcher {
       else if (came === 'in time') this.#deliver(message, receiver.qos > 0 ? atQoS0(receiver) : receiver, undefined);
     }
     for (const group of this.groupsOf(match)) {
-      const isRead = message.qos > 0 && this.#shares.backlogOf(group).isDurable;
-      if (isRead === (path === 'log')) this.#shares.dispatch(message, group, isRead ? at : undefined);
+      const isRead = message.qos > 0 && this.#shareDispatcher.backlogOf(group).isDurable;
+      if (isRead === (path === 'log')) this.#shareDispatcher.dispatch(message, group, isRead ? at : undefined);
     }
-    if (path === 'log' && at !== undefined) this.#shares.dispatchDelegated(message, match.groups, at);
+    if (path === 'log' && at !== undefined) this.#shareDispatcher.dispatchDelegated(message, match.groups, at);
     if (path === 'direct' && this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
   }
 
@@ -242,7 +244,7 @@ export class Dispatcher {
 
   /** Returns the matching share groups if this broker is the group coordinator, and none otherwise. */
   groupsOf({ groups }: SessionMatch): SessionMatch['groups'] {
-    return this.#shares.isCoordinator ? groups : NO_GROUPS;
+    return this.#shareDispatcher.isCoordinator ? groups : NO_GROUPS;
   }
 
   #deliver(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): void {

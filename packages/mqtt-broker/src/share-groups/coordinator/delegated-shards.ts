@@ -14,7 +14,7 @@ export interface DelegatedShardsDeps {
   readonly clock: Clock;
   readonly cluster: Pick<ClusterFacade, 'firstListed'>;
   readonly index: Pick<SessionIndex, 'groupOf'>;
-  readonly shares: ShareDispatcher;
+  readonly shareDispatcher: ShareDispatcher;
   readonly shards: { readonly current: readonly number[] };
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
@@ -51,7 +51,7 @@ export class DelegatedShards {
   }
 
   onFrame(frame: DelegationFrame, coordinator: PeerConnection): void {
-    const { clock, cluster, index, shares, shards } = this.#deps;
+    const { clock, cluster, index, shareDispatcher, shards } = this.#deps;
     const { id } = frame;
     if (frame.is !== 'delegate') {
       const held = this.#held.get(id);
@@ -64,11 +64,11 @@ export class DelegatedShards {
     const { shard, progress } = frame;
     const group = index.groupOf(frame);
     const isReady = !this.#isClosed && coordinator.epoch === cluster.firstListed && shards.current.includes(shard);
-    if (group === undefined || !isReady || shares.find(frame)?.holds(shard)) {
+    if (group === undefined || !isReady || shareDispatcher.find(frame)?.holds(shard)) {
       coordinator.send(FrameType.delegation, encodeDelegation({ is: 'release', id, progress }));
       return;
     }
-    const backlog = shares.backlogOf(group);
+    const backlog = shareDispatcher.backlogOf(group);
     backlog.acceptDelegation(shard, progress);
     const reported = { atMs: clock.now(), changes: -1, end: progress.end };
     const held = { id, coordinator, backlog, shard, reported, returned: frame.isQueue && [] };
@@ -76,7 +76,7 @@ export class DelegatedShards {
     this.#counts[shard] = (this.#counts[shard] ?? 0) + 1;
     if (frame.isQueue) backlog.returnJob ??= (shard, job) => this.#returnJob(backlog, shard, job);
     if (mustGoBack(held)) this.#release(held);
-    else shares.resume(backlog, shard);
+    else shareDispatcher.resume(backlog, shard);
   }
 
   #returnJob(backlog: ShareBacklog, shard: number, job: ReturnedJob): boolean {
@@ -113,7 +113,7 @@ export class DelegatedShards {
   }
 
   #checkOne(held: Delegation): void {
-    const { clock, shares, shards, ends } = this.#deps;
+    const { clock, shareDispatcher, shards, ends } = this.#deps;
     const { backlog, shard, reported } = held;
     const before = backlog.stateOf(shard);
     if (mustGoBack(held) && !(before.kind === 'draining' && before.isForced))
@@ -125,7 +125,7 @@ export class DelegatedShards {
       return;
     }
     if (isWaiting) return;
-    shares.resume(backlog, shard);
+    shareDispatcher.resume(backlog, shard);
     // The next generation of shards waits for the report that covers the end of this one.
     const isAwaited = !shards.current.includes(shard) && reported.end < (ends()[shard] ?? 0);
     const isActive = isAwaited || reported.changes !== backlog.changes;
@@ -148,7 +148,7 @@ export class DelegatedShards {
     this.#report(held, 'release', onSent);
     this.#held.delete(id);
     this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
-    if (backlog.endDelegation(shard) === 'last') this.#deps.shares.forget(backlog.name);
+    if (backlog.endDelegation(shard) === 'last') this.#deps.shareDispatcher.forget(backlog.name);
   }
 }
 

@@ -9,16 +9,16 @@ it('A member stays in the group if it reconnects before its previous local sessi
     if (type === FrameType.member) told.push(decodeGroupUpdate(content).is);
   };
   const cluster = { epoch: 2, firstListed: 1, listed: [], peerOf: () => ({ send }) };
-  const groups = new GroupCoordinator({
+  const groupCoordinator = new GroupCoordinator({
     clock: { now: () => 0 },
     options: { inflightMax: 1 },
-    shares: { isCoordinator: false },
+    shareDispatcher: { isCoordinator: false },
     index: { groupOf: () => ({}) },
     delegation: { onBrokersChanged: () => {} },
     forwarded: { onBrokersChanged: () => {}, reportRunning: () => {} },
     cluster,
   } as never);
-  groups.onBrokersChanged();
+  groupCoordinator.onBrokersChanged();
   const name = { group: 'g', filter: 't' };
   const [last, next] = ['durable', 'durable'].map((lifetime) => ({
     clientId: 'dev',
@@ -26,8 +26,8 @@ it('A member stays in the group if it reconnects before its previous local sessi
     subscriptions: new Map(),
   }));
   const subscriptionOf = (session: unknown) => ({ session, qos: 1, retainAsPublished: false }) as never;
-  void groups.register(name, subscriptionOf(last), 'new');
-  void groups.register(name, subscriptionOf(next), 'known');
-  groups.left(name, last as never);
+  void groupCoordinator.register(name, subscriptionOf(last), 'new');
+  void groupCoordinator.register(name, subscriptionOf(next), 'known');
+  groupCoordinator.left(name, last as never);
   expect(told.slice(-2)).toEqual(['joined', 'joined']);
 });

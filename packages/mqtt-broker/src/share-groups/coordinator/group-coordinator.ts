@@ -68,7 +68,7 @@ export interface GroupCoordinatorDeps {
   readonly cluster: ClusterFacade;
   readonly lowWatermarks: LowWatermarks;
   readonly index: SessionIndex;
-  readonly shares: ShareDispatcher;
+  readonly shareDispatcher: ShareDispatcher;
   readonly cursors: CursorCommitter;
   readonly groupNames: StoredGroupNames;
   readonly clientRequests: ClientRequestQueue;
@@ -191,7 +191,7 @@ export class GroupCoordinator {
   constructor(deps: GroupCoordinatorDeps) {
     this.#deps = deps;
     this.#migrating = new MigratingMembers(deps.clock);
-    deps.shares.isCoordinator = false;
+    deps.shareDispatcher.isCoordinator = false;
     setMaxListeners(0, this.#ended.signal); // one for each group that waits for its cursor
   }
 
@@ -219,9 +219,9 @@ export class GroupCoordinator {
 
   /** Called once SUBACK is queued. Queued messages may now be sent to the member. */
   joined(name: GroupName): void {
-    const { index, shares } = this.#deps;
-    const group = shares.isCoordinator ? index.groupOf(name) : undefined;
-    const backlog = group === undefined ? shares.find(name) : shares.backlogOf(group);
+    const { index, shareDispatcher } = this.#deps;
+    const group = shareDispatcher.isCoordinator ? index.groupOf(name) : undefined;
+    const backlog = group === undefined ? shareDispatcher.find(name) : shareDispatcher.backlogOf(group);
     backlog?.queue.onMembersChanged();
     backlog?.wake();
   }
@@ -244,7 +244,8 @@ export class GroupCoordinator {
       this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#limitsOf(session) });
     this.#onMemberRemoved(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
-    if (rest !== undefined && this.#deps.shares.isCoordinator) this.#dropCursor(this.#deps.shares.backlogOf(rest));
+    if (rest !== undefined && this.#deps.shareDispatcher.isCoordinator)
+      this.#dropCursor(this.#deps.shareDispatcher.backlogOf(rest));
   }
 
   onQueueRemoved(name: GroupName): void {
@@ -256,18 +257,18 @@ export class GroupCoordinator {
    * forgotten. Rejects if this broker stops first.
    */
   async moveCursor(name: GroupName, choose: (backlog: ShareBacklog) => GroupRestart): Promise<void> {
-    const { shares, cursors, delegation, checkpoints, queues, onTaken } = this.#deps;
+    const { shareDispatcher, cursors, delegation, checkpoints, queues, onTaken } = this.#deps;
     this.#ended.signal.throwIfAborted();
-    const old = shares.find(name);
+    const old = shareDispatcher.find(name);
     assert(old?.isDurable === true, 'only an existing cursor can be moved');
     cursors.suspend(old);
     await cursors.commit(old); // a commit in flight must not overwrite the new cursor
     const restart = choose(old);
     const places = [...restart.cursors];
     const revoked = delegation.revoke(old);
-    shares.forget(name);
+    shareDispatcher.forget(name);
     cursors.release(old);
-    const backlog = shares.backlogOf(old.group);
+    const backlog = shareDispatcher.backlogOf(old.group);
     checkpoints.scanFrom(places);
     backlog.becomeDurable(places, restart.settled);
     backlog.changeId = restart.changeId;
@@ -275,7 +276,7 @@ export class GroupCoordinator {
     backlog.queue.restore(restart.unlogged);
     await Promise.all([revoked, this.ensureCursor(name, 'known')]);
     this.#ended.signal.throwIfAborted();
-    shares.wake(backlog);
+    shareDispatcher.wake(backlog);
     onTaken();
   }
 
@@ -283,7 +284,7 @@ export class GroupCoordinator {
   connected(consumer: Consumer): void {
     if (this.#deps.index.groupsOf(consumer) === undefined) return;
     this.#sendUpdate({ is: 'capacity', clientId: consumer.clientId, ...this.#limitsOf(consumer) });
-    this.#deps.shares.onMemberChanged(consumer);
+    this.#deps.shareDispatcher.onMemberChanged(consumer);
   }
 
   /**
@@ -291,22 +292,22 @@ export class GroupCoordinator {
    * sessions are loaded. Errors: StorageError, MetaError.
    */
   async restore(onProgress?: (text: string) => void): Promise<void> {
-    const { cluster, index, shares, cursors, queues } = this.#deps;
+    const { cluster, index, shareDispatcher, cursors, queues } = this.#deps;
     this.#coordinatorEpoch = cluster.epoch;
     await Promise.all([this.#readHandover(), this.#deps.jobs.load()]);
     const groups = [...index.sharedGroups()];
     for (const [done, group] of groups.entries()) {
       onProgress?.(`reading the cursors of share groups, ${done} of ${groups.length} so far`);
-      if (!shares.needsCursor(group)) continue;
-      const backlog = shares.backlogOf(group);
+      if (!shareDispatcher.needsCursor(group)) continue;
+      const backlog = shareDispatcher.backlogOf(group);
       // A queue whose creation was interrupted starts at the log end.
       if (index.groupsOf(QUEUE_MEMBER)?.has(group) && (await cursors.find(backlog.consumer)) === undefined) continue;
       const places = await cursors.read(backlog.consumer, { beginnings: [] });
       this.#resumeAt(backlog, places);
       cursors.restored(backlog, places);
-      shares.wake(backlog);
+      shareDispatcher.wake(backlog);
     }
-    shares.isCoordinator = true;
+    shareDispatcher.isCoordinator = true;
     queues.resume();
   }
 
@@ -326,7 +327,7 @@ export class GroupCoordinator {
 
   /** Yields the groups that have a cursor. */
   *owners(): Generator<ShareBacklog> {
-    for (const backlog of this.#deps.shares.backlogs()) if (backlog.isDurable) yield backlog;
+    for (const backlog of this.#deps.shareDispatcher.backlogs()) if (backlog.isDurable) yield backlog;
   }
 
   /** Returns whether a group may have a stored cursor although it is not among the owners(). */
@@ -340,11 +341,11 @@ export class GroupCoordinator {
    * member or a member may return.
    */
   review(): void {
-    const { clock, index, cluster, shares } = this.#deps;
+    const { clock, index, cluster, shareDispatcher } = this.#deps;
     this.#deps.handoverRecord.writeIfDue(this);
     this.#deps.jobs.review(this);
     void this.#deps.memoryBacklogs.saveAll([...this.owners()].filter(({ committedAt }) => committedAt !== undefined));
-    for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
+    for (const backlog of shareDispatcher.backlogs()) this.#dropCursor(backlog);
     if (this.#ended.signal.aborted) return; // an abandoned backlog would get no record
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
@@ -361,7 +362,8 @@ export class GroupCoordinator {
     let deleted = 0;
     for (const [consumer, name] of before) {
       const group = index.groupOf(name);
-      if (group !== undefined && (shares.needsCursor(group) || shares.backlogOf(group).isDurable)) continue;
+      if (group !== undefined && (shareDispatcher.needsCursor(group) || shareDispatcher.backlogOf(group).isDurable))
+        continue;
       if (deleted === DELETE_BATCH_SIZE || this.#taking.has(consumer)) {
         this.#emptied.set(consumer, name);
         continue;
@@ -373,14 +375,14 @@ export class GroupCoordinator {
 
   /** Handles a change of the broker list. */
   onBrokersChanged(): void {
-    const { cluster, shares, delegation } = this.#deps;
+    const { cluster, shareDispatcher, delegation } = this.#deps;
     delegation.onBrokersChanged();
     this.#deps.forwarded.onBrokersChanged();
     for (const [epoch, members] of this.#remote) {
       if (cluster.isListed(epoch)) continue;
       if (members.state !== 'ended') {
         members.end();
-        for (const name of members.memberships('all')) shares.find(name)?.queue.onMembersChanged();
+        for (const name of members.memberships('all')) shareDispatcher.find(name)?.queue.onMembersChanged();
         this.#withdraw(members, 'transient');
       }
       if (cluster.isRemembered(epoch)) continue; // its sessions may not be adopted yet
@@ -409,15 +411,15 @@ export class GroupCoordinator {
       assert(type === FrameType.assignmentOutcome, 'unexpected share group frame type', type);
       const { number, outcome } = decodeOutcome(content);
       const member = this.#remote.get(from.epoch)?.onOutcome(number, outcome);
-      if (member !== undefined) this.#deps.shares.onCapacity(member);
+      if (member !== undefined) this.#deps.shareDispatcher.onCapacity(member);
     }
   }
 
   /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
   async close(): Promise<void> {
-    const { clock, shares, delegation, memoryBacklogs } = this.#deps;
+    const { clock, shareDispatcher, delegation, memoryBacklogs } = this.#deps;
     this.#ended.abort();
-    shares.pause();
+    shareDispatcher.pause();
     this.#begin(); // pending members must not block the shutdown
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
     for (const members of this.#remote.values()) if (this.#deps.cluster.allSupport('jobState')) members.handOver();
@@ -429,10 +431,10 @@ export class GroupCoordinator {
   }
 
   async #awaitAcks(): Promise<void> {
-    const { clock, shares, cluster } = this.#deps;
+    const { clock, shareDispatcher, cluster } = this.#deps;
     const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
     // Only remote members are still connected.
-    const isWaiting = () => cluster.listed.length > 1 && shares.hasAssigned;
+    const isWaiting = () => cluster.listed.length > 1 && shareDispatcher.hasAssigned;
     while (isWaiting() && clock.now() < endMs) await pause(clock, RETRY_MS);
   }
 
@@ -452,7 +454,7 @@ export class GroupCoordinator {
    */
   get hasAllCursors(): boolean {
     const isOpen = !this.#ended.signal.aborted;
-    return isOpen && this.isSettled && this.#deps.shares.isCoordinator && this.#unconfirmed === 0;
+    return isOpen && this.isSettled && this.#deps.shareDispatcher.isCoordinator && this.#unconfirmed === 0;
   }
 
   /** Whether a member may return to an empty group, whose backlog then has only its stored cursor. */
@@ -462,7 +464,7 @@ export class GroupCoordinator {
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
   async #takeOver(): Promise<void> {
-    const { clock, logger, cluster, shares, catchUp, queues, jobs, forwarded } = this.#deps;
+    const { clock, logger, cluster, shareDispatcher, catchUp, queues, jobs, forwarded } = this.#deps;
     const { signal } = this.#ended;
     for (const job of forwarded.takeRunning()) jobs.inherit(job);
     const load = async (): Promise<void> => {
@@ -479,7 +481,7 @@ export class GroupCoordinator {
       logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
     await retryUntilAborted(load, { clock, delays: RETRY_MS, signal, onRetry });
     if (signal.aborted) return;
-    shares.isCoordinator = true;
+    shareDispatcher.isCoordinator = true;
     this.#begin();
     queues.resume();
     for (const { membership, waiters } of this.#own.values())
@@ -519,12 +521,12 @@ export class GroupCoordinator {
 
   /** Determines the group's cursor and stores it. A failed write is retried. */
   async #resolveCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
-    const { index, shares, cursors, knownEnds } = this.#deps;
-    if (!shares.isCoordinator) await this.#begun;
+    const { index, shareDispatcher, cursors, knownEnds } = this.#deps;
+    if (!shareDispatcher.isCoordinator) await this.#begun;
     const group = index.groupOf(name);
-    if (group === undefined || !shares.isCoordinator) return; // group gone, or broker stopping
-    if (!shares.needsCursor(group)) return;
-    const backlog = shares.backlogOf(group);
+    if (group === undefined || !shareDispatcher.isCoordinator) return; // group gone, or broker stopping
+    if (!shareDispatcher.needsCursor(group)) return;
+    const backlog = shareDispatcher.backlogOf(group);
     const { consumer } = backlog;
     const earlier = this.#taking.get(consumer);
     if (earlier !== undefined) {
@@ -536,7 +538,7 @@ export class GroupCoordinator {
     // A stopping broker cannot record the earlier backlog, so it leaves that cursor to the next coordinator.
     if (this.#ended.signal.aborted && this.#undecided.has(consumer)) return;
     // A group that has only queued in memory so far needs no earlier messages from the log.
-    const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
+    const isNew = backlog.isDurable || !shareDispatcher.storesAll || (age === 'new' && this.isSettled);
     if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
     await this.#track(consumer, isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age));
   }
@@ -558,7 +560,7 @@ export class GroupCoordinator {
 
   /** Resumes the group from its stored cursor, if it has one. */
   async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
-    const { clock, logger, index, shares, cursors, lowWatermarks, ends, knownEnds, onTaken } = this.#deps;
+    const { clock, logger, index, shareDispatcher, cursors, lowWatermarks, ends, knownEnds, onTaken } = this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
     const resume = async (): Promise<void> => {
@@ -566,10 +568,10 @@ export class GroupCoordinator {
       await lowWatermarks.lowerTo(places);
       const group = index.groupOf(name); // the members may have changed
       if (group === undefined) return;
-      const backlog = shares.backlogOf(group);
+      const backlog = shareDispatcher.backlogOf(group);
       this.#resumeAt(backlog, places);
       await this.#commitCursor(backlog);
-      shares.wake(backlog);
+      shareDispatcher.wake(backlog);
       onTaken();
     };
     const onRetry = (error: unknown): void =>
@@ -582,7 +584,7 @@ export class GroupCoordinator {
    * SUBSCRIBE of each new local member is rejected. For a new remote member, the SUBSCRIBE times out instead.
    */
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
-    const { clock, logger, shares, cursors, groupNames } = this.#deps;
+    const { clock, logger, shareDispatcher, cursors, groupNames } = this.#deps;
     const { signal } = this.#ended;
     if (this.#undecided.has(backlog.consumer)) {
       backlog.cursorState = 'suspended'; // a periodic commit would overwrite the cursor from which the count starts
@@ -600,7 +602,7 @@ export class GroupCoordinator {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be stored yet');
       }
       if (cursors.committedOf(backlog) !== undefined || backlog.cursorState === 'forgotten' || signal.aborted) return;
-      if (!shares.needsCursor(backlog.group)) return;
+      if (!shareDispatcher.needsCursor(backlog.group)) return;
       const error = new StorageError('UNAVAILABLE', 'the cursor of a shared subscription could not be stored');
       for (const { session } of backlog.group.members)
         this.#own.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
@@ -609,8 +611,8 @@ export class GroupCoordinator {
   }
 
   #onMemberRemoved(membership: GroupMembership, cause: string | undefined): void {
-    const { index, shares, knownEnds, onDeleting } = this.#deps;
-    const backlog = shares.find(membership);
+    const { index, shareDispatcher, knownEnds, onDeleting } = this.#deps;
+    const backlog = shareDispatcher.find(membership);
     if (backlog !== undefined) this.#migrating.onRemoved(backlog.group, membership.clientId, cause);
     if (backlog?.isDelegate === false && index.groupOf(membership) === undefined) {
       if (this.#mayResume(backlog)) this.#undecided.set(backlog.consumer, { to: knownEnds(), cause });
@@ -639,15 +641,15 @@ export class GroupCoordinator {
   }
 
   #forgetIfEmpty(name: GroupName): void {
-    const { index, shares, cursors, delegation, memoryBacklogs } = this.#deps;
-    const backlog = shares.find(name);
+    const { index, shareDispatcher, cursors, delegation, memoryBacklogs } = this.#deps;
+    const backlog = shareDispatcher.find(name);
     backlog?.queue.onMembersChanged();
     if (backlog === undefined || index.groupOf(name) !== undefined) return;
     const { consumer } = backlog;
     const mayResume = !backlog.isDelegate && this.#mayResume(backlog);
     if (mayResume) void memoryBacklogs.trySave(backlog);
     const revoked = delegation.revoke(backlog);
-    shares.forget(name);
+    shareDispatcher.forget(name);
     if (backlog.isDelegate || !backlog.isDurable) return;
     if (!mayResume) {
       cursors.release(backlog);
@@ -676,9 +678,10 @@ export class GroupCoordinator {
 
   /** Deletes the cursor of a group that no longer needs one, once its members have caught up with the log. */
   #dropCursor(backlog: ShareBacklog): void {
-    const { shares, cursors } = this.#deps;
+    const { shareDispatcher, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
-    if (!backlog.isDurable || shares.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer)) return;
+    if (!backlog.isDurable || shareDispatcher.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer))
+      return;
     if (backlog.queue.hasUnloaded) return; // their payloads are only in the log
     backlog.becomeVolatile();
     cursors.release(backlog);
@@ -714,7 +717,7 @@ export class GroupCoordinator {
   }
 
   #onUpdate(update: GroupUpdate, from: PeerConnection): void {
-    const { index, shares } = this.#deps;
+    const { index, shareDispatcher } = this.#deps;
     const members = this.#membersOf(from);
     if (update.is === 'all') members.state = 'known';
     else if (update.is === 'capacity') {
@@ -724,8 +727,8 @@ export class GroupCoordinator {
       const isRoutine = member === this.#lastLeft && member.isOnlyRenumbered(update);
       this.#lastLeft = undefined;
       member.connected(update);
-      if (!isRoutine) shares.onMemberChanged(member);
-      if (update.capacity > 0) shares.onCapacity(member);
+      if (!isRoutine) shareDispatcher.onMemberChanged(member);
+      if (update.capacity > 0) shareDispatcher.onCapacity(member);
     } else if (update.is === 'left') {
       this.#lastLeft = members.get(update.clientId);
       this.#remove(members, update, update.cause);
@@ -739,11 +742,11 @@ export class GroupCoordinator {
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
       assert(this.foreign <= index.sharedSize, 'remote members must not exceed the total');
       if (age === 'copy') {
-        if (!shares.isCoordinator) this.joined(update);
+        if (!shareDispatcher.isCoordinator) this.joined(update);
         return;
       }
       void this.ensureCursor(update, age).then(() => {
-        if (!shares.isCoordinator) return;
+        if (!shareDispatcher.isCoordinator) return;
         if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
         from.send(FrameType.memberConfirmed, encodeMembership(update));
         this.joined(update);
@@ -755,9 +758,9 @@ export class GroupCoordinator {
    * Returns whether the group's cursor is stored for the next coordinator. A stopping broker may not have written it.
    */
   #hasCursor(name: GroupName): boolean {
-    const { index, shares, cursors } = this.#deps;
+    const { index, shareDispatcher, cursors } = this.#deps;
     const group = index.groupOf(name);
-    return group !== undefined && cursors.committedOf(shares.backlogOf(group)) !== undefined;
+    return group !== undefined && cursors.committedOf(shareDispatcher.backlogOf(group)) !== undefined;
   }
 
   #remove(members: RemoteMembers, membership: GroupMembership, cause?: string): void {

@@ -37,7 +37,7 @@ interface HandoverRecordDeps {
 }
 
 /** The groups that this broker coordinates. */
-interface Groups {
+interface Coordinator {
   owners(): Iterable<ShareBacklog>;
   readonly hasAllCursors: boolean;
   /** Returns whether a group without members still has a cursor, from which a migrating member may resume it. */
@@ -98,13 +98,14 @@ export class HandoverRecord {
   }
 
   /** Writes the record if a cursor has not passed the messages that were settled at the previous check. */
-  writeIfDue(groups: Groups): void {
+  writeIfDue(groupCoordinator: Coordinator): void {
     const nowMs = this.#deps.clock.now();
     if (this.#entries === undefined || this.#writing !== undefined || nowMs < this.#nextCheckMs) return;
     const before = this.#entries;
     const isLagging =
-      before.size > 0 && [...groups.owners()].some((backlog) => lags(backlog, before.get(keyOf(backlog.name))));
-    this.#entries = collect(groups, before);
+      before.size > 0 &&
+      [...groupCoordinator.owners()].some((backlog) => lags(backlog, before.get(keyOf(backlog.name))));
+    this.#entries = collect(groupCoordinator, before);
     this.#nextCheckMs =
       nowMs + Math.max(INTERVAL_MS_MIN, countOpen([...this.#entries.values()]) / OPEN_MESSAGES_PER_MS);
     if (!isLagging && (this.#entries.size > 0 || this.#stored === '')) return;
@@ -123,11 +124,11 @@ export class HandoverRecord {
    * Stores the progress of the keyed groups. Resolves with what the record then says is settled in a group, which is
    * less if the write has failed or the group does not fit. Never rejects.
    */
-  async storeKeyed(groups: Groups): Promise<(backlog: ShareBacklog) => AckedOffsetTracker> {
+  async storeKeyed(groupCoordinator: Coordinator): Promise<(backlog: ShareBacklog) => AckedOffsetTracker> {
     while (this.#writing !== undefined) await this.#writing;
     if (this.#entries === undefined) return () => NONE_DELIVERED;
-    this.#entries = collect(groups, this.#entries);
-    for (const backlog of groups.owners()) {
+    this.#entries = collect(groupCoordinator, this.#entries);
+    for (const backlog of groupCoordinator.owners()) {
       const settled = backlog.isKeyed ? backlog.settledOffsets() : undefined;
       if (settled && isUncommitted(backlog, settled)) this.#entries.set(keyOf(backlog.name), entryOf(backlog, settled));
     }
@@ -146,11 +147,11 @@ export class HandoverRecord {
   }
 
   /** Writes the last record. Call after dispatching has stopped. Never rejects. */
-  async leave(groups: Groups): Promise<void> {
+  async leave(groupCoordinator: Coordinator): Promise<void> {
     const before = this.#entries;
     this.#entries = undefined;
     await this.#writing;
-    if (before !== undefined) await this.#write(collect(groups, before));
+    if (before !== undefined) await this.#write(collect(groupCoordinator, before));
   }
 
   async #write(entries: Entries): Promise<void> {
@@ -191,11 +192,11 @@ function lags(backlog: ShareBacklog, earlier: DeliveredOffsetsByShard | undefine
 }
 
 /** Keeps the earlier entries of groups that may not have been resumed yet. */
-function collect(groups: Groups, earlier: Entries): Entries {
+function collect(groupCoordinator: Coordinator, earlier: Entries): Entries {
   const entries: Entries = new Map(
-    [...earlier].filter(([key]) => !groups.hasAllCursors || groups.isReleased(nameOf(key))),
+    [...earlier].filter(([key]) => !groupCoordinator.hasAllCursors || groupCoordinator.isReleased(nameOf(key))),
   );
-  for (const backlog of groups.owners()) {
+  for (const backlog of groupCoordinator.owners()) {
     const delivered = backlog.deliveredAhead();
     const last = backlog.isKeyed ? earlier.get(keyOf(backlog.name)) : undefined;
     if (delivered !== undefined) entries.set(keyOf(backlog.name), entryOf(backlog, delivered));

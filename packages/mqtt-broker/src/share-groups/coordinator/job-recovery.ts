@@ -21,7 +21,7 @@ interface JobRecoveryDeps {
   readonly cluster: Pick<ClusterFacade, 'peerOf'>;
   readonly sharePolicies: ShareGroupPolicies;
   readonly options: { readonly shareStrategy: ShareStrategyName };
-  readonly shares: ShareDispatcher;
+  readonly shareDispatcher: ShareDispatcher;
   readonly jobIds: JobIds;
   readonly jobStore: JobStore;
   readonly crashGuard: CrashGuard;
@@ -61,7 +61,7 @@ export class JobRecovery {
 
   /** Call before a worker of this process joins. Only the coordinator may write. */
   async prepareForWorker(): Promise<void> {
-    if (this.#deps.shares.isCoordinator) await this.#deps.crashGuard.prepare();
+    if (this.#deps.shareDispatcher.isCoordinator) await this.#deps.crashGuard.prepare();
   }
 
   inherit(job: InheritedJob): void {
@@ -92,12 +92,12 @@ export class JobRecovery {
     if (this.#deps.sharePolicies.isQueue(backlog.name)) this.#deps.letters().resume(backlog);
   }
 
-  review(groups: { readonly hasAllCursors: boolean }): void {
+  review(groupCoordinator: { readonly hasAllCursors: boolean }): void {
     const { clock, jobStore } = this.#deps;
     jobStore.retry();
-    if (clock.now() - this.#sweptMs < SWEEP_INTERVAL_MS || !groups.hasAllCursors) return;
+    if (clock.now() - this.#sweptMs < SWEEP_INTERVAL_MS || !groupCoordinator.hasAllCursors) return;
     this.#sweptMs = clock.now();
-    this.#deps.shares.onAnyCapacity(); // a queue may have paused for the waiting retries of others
+    this.#deps.shareDispatcher.onAnyCapacity(); // a queue may have paused for the waiting retries of others
     this.#inherited.clear(); // their queues were deleted
     for (const [queue, records] of jobStore.queues) {
       const isObsolete = this.#obsoleteIn(queue);
@@ -137,10 +137,10 @@ export class JobRecovery {
   }
 
   #obsoleteIn(group: string): (jobId: string, record: JobRecord) => boolean {
-    const { clock, sharePolicies, shares, jobIds } = this.#deps;
+    const { clock, sharePolicies, shareDispatcher, jobIds } = this.#deps;
     const filter = sharePolicies.queueFilterOf(group);
     if (filter === undefined) return () => true;
-    const backlog = shares.find({ group, filter });
+    const backlog = shareDispatcher.find({ group, filter });
     const committed = backlog?.committedAt;
     if (backlog === undefined || committed === undefined) return () => false;
     const isOpen = backlog.unsettledPositions();

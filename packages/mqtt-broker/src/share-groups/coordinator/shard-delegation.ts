@@ -74,9 +74,9 @@ export class ShardDelegation {
 
   /** Returns whether this broker may dispatch messages of the shard to a group. */
   dispatches(shard: number): boolean {
-    const { shares } = this.#deps;
-    if (!shares.isCoordinator) return this.#held.has(shard);
-    return this.#revoking.size > 0 || (this.#counts[shard] ?? 0) < Math.max(1, shares.size);
+    const { shareDispatcher } = this.#deps;
+    if (!shareDispatcher.isCoordinator) return this.#held.has(shard);
+    return this.#revoking.size > 0 || (this.#counts[shard] ?? 0) < Math.max(1, shareDispatcher.size);
   }
 
   onBrokersChanged(): void {
@@ -135,24 +135,24 @@ export class ShardDelegation {
   }
 
   async #run(): Promise<void> {
-    const { clock, shares } = this.#deps;
+    const { clock, shareDispatcher } = this.#deps;
     const { signal } = this.#closed;
     this.#isRunning = true;
     while (!signal.aborted) {
-      const isMoving = shares.isCoordinator ? this.#check() : this.#held.check();
+      const isMoving = shareDispatcher.isCoordinator ? this.#check() : this.#held.check();
       await pause(clock, isMoving ? CHECK_MS.moving : CHECK_MS.steady, signal);
     }
   }
 
   /** Moves each shard a step towards its broker. Returns whether a move is in progress. */
   #check(): boolean {
-    const { cluster, shards, shares } = this.#deps;
+    const { cluster, shards, shareDispatcher } = this.#deps;
     const brokers = cluster.listed.filter(({ state }) => state === 'serving').sort((a, b) => a.epoch - b.epoch);
     const peers = new Map(
       shards.current.map((shard, n) => [shard, cluster.peerOf(brokers[n % brokers.length]?.epoch ?? cluster.epoch)]),
     );
     let isMoving = false;
-    for (const backlog of shares.backlogs()) {
+    for (const backlog of shareDispatcher.backlogs()) {
       if (backlog.committedAt === undefined || !backlog.arrive()) continue;
       const placements = this.#placements.get(backlog) ?? [];
       this.#placements.set(backlog, placements);
@@ -177,7 +177,7 @@ export class ShardDelegation {
   }
 
   #checkLocal(placement: Placement, peer: PeerConnection | undefined): void {
-    const { clock, shares } = this.#deps;
+    const { clock, shareDispatcher } = this.#deps;
     const { backlog, shard } = placement;
     const nowMs = clock.now();
     const state = backlog.stateOf(shard);
@@ -186,7 +186,7 @@ export class ShardDelegation {
     const hasKnownJobs = () =>
       isQueue && backlog.queue.hasKnownJobsIn(shard, isOpenIn(backlog.unassignedProgressOf(shard)));
     if (!peer?.isHeard || nowMs < placement.nextMoveMs || !this.#isInTurn(placement) || hasKnownJobs()) {
-      shares.resume(backlog, shard);
+      shareDispatcher.resume(backlog, shard);
       return;
     }
     if (state.kind !== 'draining')

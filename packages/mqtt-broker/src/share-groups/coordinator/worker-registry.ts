@@ -28,8 +28,8 @@ export interface RegisteredWorker {
 interface WorkerRegistryDeps {
   readonly clock: Clock;
   readonly index: SessionIndex;
-  readonly groups: GroupCoordinator;
-  readonly shares: ShareDispatcher;
+  readonly groupCoordinator: GroupCoordinator;
+  readonly shareDispatcher: ShareDispatcher;
   readonly inboxes: MemberInboxes;
   readonly jobs: JobRecovery;
 }
@@ -46,7 +46,7 @@ export class WorkerRegistry {
     this.#deps = deps;
     environment.jobMemory.onAvailable = () => {
       for (const { consumer } of this.#workers.values()) deps.inboxes.onCapacity(consumer);
-      deps.shares.onAnyCapacity();
+      deps.shareDispatcher.onAnyCapacity();
     };
   }
 
@@ -65,35 +65,35 @@ export class WorkerRegistry {
 
   /** Resolves when the coordinator knows the worker. The queue has announced its filter. Errors: StorageError. */
   async add(queue: GroupName, worker: Consumer): Promise<void> {
-    const { clock, index, groups } = this.#deps;
+    const { clock, index, groupCoordinator } = this.#deps;
     const subscription = { session: worker, ...TERMS };
     this.#workers.set(worker.clientId, { consumer: worker, queue, sinceMs: Math.round(clock.wallTime()) });
     index.addShared(queue, subscription);
-    await groups.register(queue, subscription, 'new');
-    groups.joined(queue);
+    await groupCoordinator.register(queue, subscription, 'new');
+    groupCoordinator.joined(queue);
   }
 
   onCapacity(worker: Consumer): void {
     this.#deps.inboxes.onCapacity(worker);
-    this.#deps.shares.onCapacity(worker);
+    this.#deps.shareDispatcher.onCapacity(worker);
   }
 
   /** Returns the jobs that the worker has not received yet. */
   onLeaving(worker: Consumer): void {
-    this.#deps.groups.connected(worker);
+    this.#deps.groupCoordinator.connected(worker);
     this.#deps.inboxes.onDisconnected(worker);
   }
 
   remove(queue: GroupName, worker: Consumer): void {
-    const { index, groups } = this.#deps;
+    const { index, groupCoordinator } = this.#deps;
     if (!this.#workers.delete(worker.clientId)) return;
-    groups.explainRemoval({ ...queue, clientId: worker.clientId }, 'sessionEnded');
+    groupCoordinator.explainRemoval({ ...queue, clientId: worker.clientId }, 'sessionEnded');
     index.removeShared(queue, worker);
-    groups.left(queue, worker);
+    groupCoordinator.left(queue, worker);
   }
 
   /** Reports QoS 0 messages that a worker has received, but will not handle. */
   onDropped(queue: GroupName, topicName: string): void {
-    this.#deps.shares.dropQoS0(queue, topicName);
+    this.#deps.shareDispatcher.dropQoS0(queue, topicName);
   }
 }

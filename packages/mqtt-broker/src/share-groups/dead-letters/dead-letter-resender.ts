@@ -45,7 +45,7 @@ export interface DeadLetterResenderDeps {
   readonly sharePolicies: ShareGroupPolicies;
   /** Returns the offset up to which a shard has been dispatched. */
   readonly endOf: (shard: number) => number;
-  readonly shares: Pick<ShareDispatcher, 'canResend' | 'resend' | 'find'>;
+  readonly shareDispatcher: Pick<ShareDispatcher, 'canResend' | 'resend' | 'find'>;
 }
 
 export interface DeadLetterCount {
@@ -174,12 +174,12 @@ export class DeadLetterResender {
 
   /** Runs on every broker, because any may become the coordinator. */
   async #run(key: string, name: GroupName): Promise<void> {
-    const { clock, shares } = this.#deps;
+    const { clock, shareDispatcher } = this.#deps;
     const { signal } = this.#closed;
     this.#running.add(key);
     while (this.#requested.has(key) && !signal.aborted) {
       try {
-        if (shares.canResend(name) && (await this.#resendBatch(name)) === 'advanced') continue;
+        if (shareDispatcher.canResend(name) && (await this.#resendBatch(name)) === 'advanced') continue;
       } catch (error) {
         if (!signal.aborted) this.#log.log({ group: name.group }, `a resend is delayed: ${errorMessage(error)}`);
       }
@@ -202,7 +202,7 @@ export class DeadLetterResender {
 
   /** A batch follows when the earlier ones are settled, or only wait for their retries. */
   async #resendFrom(record: ResendRecord, shard: number): Promise<'advanced' | 'wait'> {
-    const { clock, shares } = this.#deps;
+    const { clock, shareDispatcher } = this.#deps;
     const { signal } = this.#closed;
     let committed = Promise.resolve(true);
     for (let from = record.resent; ; ) {
@@ -212,7 +212,7 @@ export class DeadLetterResender {
           throw error;
         },
       );
-      committed = Promise.all([committed, ...batch.map((message) => shares.resend(record, message))]).then(
+      committed = Promise.all([committed, ...batch.map((message) => shareDispatcher.resend(record, message))]).then(
         async (settled) => {
           if (signal.aborted || settled.includes(false)) return false;
           await this.#update(record, ({ until }) => ({
@@ -225,7 +225,7 @@ export class DeadLetterResender {
       do {
         if (!isFull || (await waitAtMost(clock, BATCH.waitMs, committed)) === 'done')
           return (await committed) ? 'advanced' : 'wait';
-      } while (!shares.find(record)?.queue.acceptsResends);
+      } while (!shareDispatcher.find(record)?.queue.acceptsResends);
       from = resent;
     }
   }

@@ -14,7 +14,7 @@ import type { DeadLetterShard, LetterEntry } from './dead-letter-shard.js';
 export interface DeadLetterRetrierDeps {
   readonly shard: DeadLetterShard;
   readonly sharePolicies: ShareGroupPolicies;
-  readonly shares: Pick<ShareDispatcher, 'canResend' | 'find' | 'isCoordinator'>;
+  readonly shareDispatcher: Pick<ShareDispatcher, 'canResend' | 'find' | 'isCoordinator'>;
 }
 
 interface RetrierEvents {
@@ -67,11 +67,11 @@ export class DeadLetterRetrier {
   }
 
   handOverAll(): void {
-    const { shard, sharePolicies, shares } = this.#deps;
+    const { shard, sharePolicies, shareDispatcher } = this.#deps;
     for (const group of shard.queues.keys()) {
       const filter = sharePolicies.queueFilterOf(group);
-      const backlog = filter === undefined ? undefined : shares.find({ group, filter });
-      if (backlog?.isDurable && shares.canResend(backlog.name)) this.handOver(backlog);
+      const backlog = filter === undefined ? undefined : shareDispatcher.find({ group, filter });
+      if (backlog?.isDurable && shareDispatcher.canResend(backlog.name)) this.handOver(backlog);
     }
   }
 

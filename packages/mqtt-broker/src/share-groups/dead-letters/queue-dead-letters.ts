@@ -90,7 +90,7 @@ export class QueueDeadLetters {
   }
 
   get isCoordinator(): boolean {
-    return this.#deps.shares.isCoordinator;
+    return this.#deps.shareDispatcher.isCoordinator;
   }
 
   /** Returns false if some of the queue's dead letters may have to stay in the stream. */

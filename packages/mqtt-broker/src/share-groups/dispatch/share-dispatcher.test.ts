@@ -46,7 +46,7 @@ function waitingGroups(workers: readonly Worker[]) {
   const index = new SubscriptionIndex<never, GroupMember>({
     strategyFor: () => createShareStrategy('round_robin', createPrng(1)),
   });
-  const shares = new ShareDispatcher({
+  const shareDispatcher = new ShareDispatcher({
     options: { tenant: 't', queuedMessagesMax: 10, queuedBytesMax: 1000 },
     groupsOf: (member: GroupMember) => index.groupsOf(member),
     queueBudget: new QueueMemoryBudget(1_000_000, backpressureKinds(clock)),
@@ -60,21 +60,21 @@ function waitingGroups(workers: readonly Worker[]) {
     const session = workers[i % workers.length] as Worker; // in range
     index.addShared(name, { session, qos: 1, retainAsPublished: false, subscriptionIdentifier: undefined });
     const message = { topicName: name.filter, publisherId: 'p', qos: 1, payload: 'x', heldBytes: 1, own: () => {} };
-    for (const group of index.match(name.filter).groups) shares.dispatch(message as never, group, undefined);
+    for (const group of index.match(name.filter).groups) shareDispatcher.dispatch(message as never, group, undefined);
   }
   for (const worker of workers) worker.asked = 0;
-  return { index, shares };
+  return { index, shareDispatcher };
 }
 
 it('An acknowledgement visits only the groups of its client, however many others have queued messages', () => {
   const workers = Array.from({ length: GROUPS }, (_, i) => new Worker(`w${i}`));
-  const { index, shares } = waitingGroups(workers);
+  const { index, shareDispatcher } = waitingGroups(workers);
   const asked = () => workers.reduce((sum, worker) => sum + worker.asked, 0);
-  shares.onCapacity(new Worker('in no group'));
+  shareDispatcher.onCapacity(new Worker('in no group'));
   expect(asked()).toBe(0);
   const seventh = workers[7] as Worker; // below GROUPS
   seventh.capacity = 1;
-  shares.onCapacity(seventh);
+  shareDispatcher.onCapacity(seventh);
   expect(seventh.taken).toEqual(['jobs/7']);
   expect(asked()).toBe(seventh.asked);
   expect(index.removeShared({ group: 'g', filter: 'jobs/7' }, seventh)).toBe(true);
@@ -83,12 +83,12 @@ it('An acknowledgement visits only the groups of its client, however many others
 
 it('A client with little capacity receives only what fits, and its other groups are not visited', () => {
   const worker = new Worker('w');
-  const { shares } = waitingGroups([worker]);
+  const { shareDispatcher } = waitingGroups([worker]);
   worker.capacity = 2;
-  shares.onCapacity(worker);
+  shareDispatcher.onCapacity(worker);
   expect(worker.taken).toEqual(['jobs/0', 'jobs/1']);
   expect(worker.asked).toBeLessThan(20);
   worker.capacity = GROUPS;
-  shares.onAnyCapacity();
+  shareDispatcher.onAnyCapacity();
   expect(worker.taken).toHaveLength(GROUPS);
 });

@@ -32,8 +32,8 @@ interface QueueReconcilerDeps {
   readonly index: SessionIndex;
   readonly announcer: FilterAnnouncer;
   readonly sharePolicies: ShareGroupPolicies;
-  readonly shares: ShareDispatcher;
-  readonly groups: GroupCoordinator;
+  readonly shareDispatcher: ShareDispatcher;
+  readonly groupCoordinator: GroupCoordinator;
   /** Returns the highest log end known to this broker, by message shard. */
   readonly knownEnds: () => readonly number[];
   /** Returns the offset up to which this broker has dispatched, by message shard. */
@@ -108,21 +108,21 @@ export class QueueReconciler {
   }
 
   #replaceMembers(before: readonly GroupName[], after: readonly GroupName[]): void {
-    const { index, announcer, groups } = this.#deps;
+    const { index, announcer, groupCoordinator } = this.#deps;
     for (const name of after)
       if (index.addShared(name, SUBSCRIPTION) === 'added') void announcer.hold(name.filter, 'shared');
     for (const name of before) {
       if (after.some(({ filter }) => filter === name.filter)) continue;
       index.removeShared(name, QUEUE_MEMBER);
       announcer.release(name.filter, 'shared');
-      groups.onQueueRemoved(name);
+      groupCoordinator.onQueueRemoved(name);
     }
   }
 
   #coordinate(record: QueueRecord, age: 'new' | 'known'): void {
-    const { clock, store, shares, groups } = this.#deps;
-    if (!shares.isCoordinator) return;
-    for (const name of subscriptionsOf(record)) void groups.ensureCursor(name, age);
+    const { clock, store, shareDispatcher, groupCoordinator } = this.#deps;
+    if (!shareDispatcher.isCoordinator) return;
+    for (const name of subscriptionsOf(record)) void groupCoordinator.ensureCursor(name, age);
     if (record.state === 'active') return;
     const { group } = record.queue;
     const complete = () => store.complete(group, (current) => this.#carryOut(current));
@@ -133,16 +133,16 @@ export class QueueReconciler {
   }
 
   async #carryOut(record: QueueRecord): Promise<QueueRecord | undefined> {
-    const { clock, announcer, groups, shares, knownEnds } = this.#deps;
+    const { clock, announcer, groupCoordinator, shareDispatcher, knownEnds } = this.#deps;
     const { queue } = record;
-    for (const name of subscriptionsOf(record)) await groups.ensureCursor(name, 'known');
+    for (const name of subscriptionsOf(record)) await groupCoordinator.ensureCursor(name, 'known');
     if (record.state === 'deleting') return void (await this.#purge(queue));
     await announcer.hold(queue.filter, 'shared'); // a peer may not have seen the record yet
     announcer.release(queue.filter, 'shared');
     if (record.state !== 'changingFilter') return { queue, state: 'active' };
     const previous = { group: queue.group, filter: record.previousFilter };
-    await groups.moveCursor(queue, (backlog) => {
-      const carried = shares.find(previous);
+    await groupCoordinator.moveCursor(queue, (backlog) => {
+      const carried = shareDispatcher.find(previous);
       const from = carried?.cursors() ?? [];
       const kept = carried?.unloggedMessages().filter(({ topicName }) => topicMatches(queue.filter, topicName)) ?? [];
       // Until it had a cursor, the new filter queued in memory, also the messages that the old one has in the log.
@@ -158,7 +158,7 @@ export class QueueReconciler {
       };
     });
     // A crash may return the queue to its committed cursor.
-    const committed = shares.find(queue)?.committedAt ?? [];
+    const committed = shareDispatcher.find(queue)?.committedAt ?? [];
     const ends = await this.#purge(previous, queue.filter);
     const aheadMs = periodAhead(this.#deps.uptime.current());
     const change = { from: previous.filter, to: queue.filter, ends, atMs: Math.ceil(clock.wallTime()), aheadMs };
@@ -168,10 +168,10 @@ export class QueueReconciler {
 
   /** Deletes the backlog, also if the group still has members. Returns the offsets at which it ended. */
   async #purge(name: GroupName, keptFilter?: string): Promise<readonly number[]> {
-    const { groups, onDeleting, ends, catchUp } = this.#deps;
+    const { groupCoordinator, onDeleting, ends, catchUp } = this.#deps;
     await catchUp(); // the backlog must contain what the peers have acknowledged
     let cursors: readonly number[] = [];
-    await groups.moveCursor(name, (backlog) => {
+    await groupCoordinator.moveCursor(name, (backlog) => {
       onDeleting(backlog, keptFilter);
       cursors = [...ends()];
       return { cursors, unlogged: [] };
