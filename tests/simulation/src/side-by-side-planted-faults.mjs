@@ -375,7 +375,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 10_012,
     seconds: 5,
     file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
-    changes: [["{ ...entry, source: 'other', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
+    changes: [["{ ...entry, kind: 'direct', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
   },
   {
     name: 'rewind-reuses-packet-id',

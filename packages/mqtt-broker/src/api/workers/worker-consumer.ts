@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { workerClientId } from '../../access/bridge-client-id.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { Assignment, OfferOutcome, Rejection } from '../../sessions/delivery/delivery-interfaces.js';
+import type { GroupAssignment, OfferOutcome, Rejection } from '../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import type { CloseCause } from '../../sessions/delivery/session-connection-interface.js';
 import type { Consumer, ConsumerChannel, WorkerTraits } from '../../sessions/delivery/share-group-member.js';
@@ -31,7 +31,7 @@ export class WorkerConsumer implements Consumer, ConsumerChannel {
   readonly #runner: JobRunner;
   readonly #registry: WorkerRegistry;
   /** The unsettled QoS 1 jobs, oldest first, and their size. */
-  readonly #assignments = new Set<Assignment>();
+  readonly #assignments = new Set<GroupAssignment>();
   #assignedBytes = 0;
 
   constructor(queue: GroupName, runner: JobRunner, registry: WorkerRegistry) {
@@ -69,7 +69,7 @@ export class WorkerConsumer implements Consumer, ConsumerChannel {
     return !this.isLeaving;
   }
 
-  take(assignment: Assignment, stats: DeliveryStats): OfferOutcome {
+  take(assignment: GroupAssignment, stats: DeliveryStats): OfferOutcome {
     const { message, at, monitoring } = assignment;
     if (!(message.qos === 0 ? this.#isOpen : this.canTakeMessage)) return 'refused';
     if (message.qos > 0) {
@@ -104,7 +104,7 @@ export class WorkerConsumer implements Consumer, ConsumerChannel {
     queueMicrotask(() => this.#end(new MqttError('CONNECTION_CLOSED', `the worker has left its queue: ${text}`)));
   }
 
-  #settle(assignment: Assignment, rejection: Rejection | undefined): void {
+  #settle(assignment: GroupAssignment, rejection: Rejection | undefined): void {
     if (this.#assignments.delete(assignment)) {
       this.#assignedBytes -= assignment.message.heldBytes;
       this.#registry.environment.jobMemory.release(assignment.message.heldBytes);

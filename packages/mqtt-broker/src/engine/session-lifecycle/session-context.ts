@@ -11,7 +11,7 @@ import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
-import type { Assignment, DeadLetterWriter } from '../../sessions/delivery/delivery-interfaces.js';
+import type { DeadLetterWriter, GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../../sessions/delivery/durable-inflight.js';
 import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
@@ -123,7 +123,7 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     return this.session.replayGrantFor(message);
   }
 
-  deadLetterWriter(assignment: Assignment): DeadLetterWriter | undefined {
+  deadLetterWriter(assignment: GroupAssignment): DeadLetterWriter | undefined {
     return this.#broker.shareDispatcher.deadLetterWriter(this.session, assignment);
   }
 

@@ -117,7 +117,7 @@ export class SessionBacklog implements Backlog {
   #unsent(subscriptions: readonly ActiveSubscription[], isQueued: Includes): Owed {
     const { delivery, durable, imported } = this.#session;
     const { inMemory, unread } = delivery.contents();
-    const own = durable?.unacknowledged().filter(({ source }) => source === 'own') ?? [];
+    const own = durable?.unacknowledged().filter(({ kind }) => kind === 'subscription') ?? [];
     const positions: StoredAt[] = [];
     for (const { at } of [...own, ...(durable?.qos2Snapshot() ?? [])]) if (at !== undefined) positions.push(at);
     const sent = portionsAt(positions, 'consumer');

@@ -12,7 +12,11 @@ import { at } from '@robustmq/stdx/at';
 import { clientKind } from '../../access/client-kinds.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
-import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
+import type {
+  AssignmentOwner,
+  ReplayAssignment,
+  SubscriptionGrant,
+} from '../../sessions/delivery/delivery-interfaces.js';
 import type { ReplayInflight } from '../../sessions/delivery/durable-inflight.js';
 import type { ReplayProgress } from '../../sessions/delivery/saved-inflight.js';
 import type { Session } from '../../sessions/state/session.js';
@@ -259,16 +263,23 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
    * Assigns a message to the client. The assignment survives a reconnect, and the message is resent with the same
    * packet id. [MQTT-4.4.0-1]
    */
-  assignment(message: OutgoingMessage, offset: number): Assignment {
+  assignment(message: OutgoingMessage, offset: number): ReplayAssignment {
     assert(!this.#unacknowledged.has(offset), 'a message must be dispatched only once');
     assert(offset >= (this.position ?? 0), 'an offset must not precede the position');
     this.#unacknowledged.add(offset);
-    return { owner: this, message, terms: this.terms, at: { shard: this.shard, offset }, onDetach: 'keep' };
+    return {
+      kind: 'replay',
+      onDetach: 'keep',
+      owner: this,
+      message,
+      terms: this.terms,
+      at: { shard: this.shard, offset },
+    };
   }
 
   /** Cancels an assignment that the client could not accept. */
-  takeBack({ at }: Assignment): void {
-    if (at !== undefined) this.#unacknowledged.delete(at.offset);
+  takeBack({ at }: ReplayAssignment): void {
+    this.#unacknowledged.delete(at.offset);
   }
 
   moveTo(position: number): void {

@@ -95,7 +95,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     return { inflight: [], unlistedInflight: this.inflight, inMemory, unread: new Map(), grantFor: () => undefined };
   }
 
-  /** The unacknowledged messages of share groups, oldest first. */
+  /** The unacknowledged messages of share groups and replays, oldest first. */
   assignments(): Iterable<Assignment> {
     return this.#assignments?.values() ?? [];
   }
@@ -245,7 +245,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
-    if (isFailure(reason) && this.#assignments?.get(packetId)?.isShared !== true)
+    if (isFailure(reason) && this.#assignments?.get(packetId)?.kind !== 'group')
       this.#deps.stats.discards.record({ queue: this.#session.clientId, cause: 'rejected' });
     if (this.#assignments !== undefined) {
       const assignment = this.#assignments.get(packetId);

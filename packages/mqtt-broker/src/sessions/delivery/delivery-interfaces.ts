@@ -91,7 +91,7 @@ export interface Monitoring {
   readonly group?: { readonly group: string; readonly filter: string } | undefined;
 }
 
-/** Receives the outcome of messages that a share group has assigned to a member. */
+/** Receives the outcome of messages that a share group or a replay has assigned to a client. */
 export interface AssignmentOwner {
   /** Returns whether a restart would deliver the message again although it is settled. Default: false. */
   mayRepeat?(at: StoredAt | undefined): boolean;
@@ -103,7 +103,7 @@ export interface AssignmentOwner {
   returned(assignment: Assignment, why?: ConnectionLoss | 'declined'): void;
   /** Called when the member with this client id turns out to be unable to get a message that was taken for it. */
   excluded?(clientId: string, why: Exclusion): void;
-  /** Whether even `keep` assignments are returned, because another subscription delivers their messages now. */
+  /** Whether a disconnect returns a replay's assignments, because another subscription delivers their messages now. */
   isSuperseded?: boolean;
   /** Defined for a replay that has not ended. */
   readonly progress?: ReplayProgress | undefined;
@@ -114,25 +114,44 @@ export const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {}
 /** Stores a message as a dead letter. Rejects if the broker closes or the group loses its delivery limit first. */
 export type DeadLetterWriter = (rejection: Rejection) => Promise<void>;
 
-/** A message of a shared subscription that one member has to deliver. */
-export interface Assignment {
+/** A message that a share group or a replay has given to one client, and whose outcome it awaits. */
+export type Assignment = GroupAssignment | ReplayAssignment;
+
+/**
+ * A message of a share group. Another member can get it if this one is excluded, or disconnects before it has
+ * acknowledged it at QoS 1.
+ */
+export interface GroupAssignment {
+  readonly kind: 'group';
+  readonly onDetach: 'return' | 'keep';
+  readonly isShared?: boolean;
   readonly owner: AssignmentOwner;
   readonly message: OutgoingMessage;
   readonly terms: SubscriptionGrant;
   /** Undefined for a message that was not stored. */
   readonly at: StoredAt | undefined;
-  /** On disconnect, either `return` the message for reassignment or `keep` it until the client reconnects. */
-  readonly onDetach: 'return' | 'keep';
   /**
    * True for a QoS 0 message that a congested member may queue within its burst allowance. If no member does, the
    * message is dropped.
    */
   readonly isBurst?: boolean;
-  /** Whether another client can get the message if this one is excluded. If not, it is settled. */
-  readonly isShared?: boolean;
   readonly monitoring?: Monitoring | undefined;
   /** Set on the dispatching broker for a message that it hands over when it stops. */
   readonly queue?: { readonly group: string; readonly filter: string } | undefined;
+}
+
+/**
+ * A message of a replay. No other client can get it, so it stays in flight while the client is offline, and is settled
+ * if the client is excluded.
+ */
+export interface ReplayAssignment {
+  readonly kind: 'replay';
+  readonly onDetach: 'return' | 'keep';
+  readonly isShared?: boolean;
+  readonly owner: AssignmentOwner;
+  readonly message: OutgoingMessage;
+  readonly terms: SubscriptionGrant;
+  readonly at: StoredAt;
 }
 
 /** A point in a session's queue: an offset for each shard, or for a clean session one count of messages. */

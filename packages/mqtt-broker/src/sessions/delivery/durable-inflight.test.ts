@@ -3,7 +3,8 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { ConnectionWriteBuffer } from '../../network/buffers/connection-write-buffer.js';
 import { FlushScheduler } from '../../network/buffers/flush-scheduler.js';
 import { encodePublishFrame } from '../../protocol/publish-frame.js';
-import { DurableInflight, type Inflight } from './durable-inflight.js';
+import { DurableInflight } from './durable-inflight.js';
+import type { Inflight } from './inflight.js';
 
 const unused = () => {};
 const deps = { inflightMax: 16, logStep: unused, onPacketIdStored: unused, onReleased: unused };
@@ -27,7 +28,14 @@ it('a large payload does not retain its page while it waits for the session log 
   const unsent = frameOf();
   const inflight = new DurableInflight(deps, { deliveries: [], done: [], nextPacketId: 1 });
   // a partial stub
-  const entry = { packetId: 1, qos: 2, source: 'own', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight;
+  const entry = {
+    packetId: 1,
+    qos: 2,
+    kind: 'subscription',
+    source: 'own',
+    at: { shard: 0, offset: 0 },
+    stage: 'unsent',
+  } as Inflight;
   inflight.add(entry);
   expect(inflight.enqueue(entry, unsent)).toBe('later');
   const written: Buffer[] = [];

@@ -19,13 +19,30 @@ import type { PublishFrame } from '../../protocol/publish-frame.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import { OffsetSets } from '../../storage/log/offset-sets.js';
 import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
-import type { Assignment, AssignmentOwner, Monitoring, Rejection, SubscriptionGrant } from './delivery-interfaces.js';
+import type {
+  Assignment,
+  AssignmentOwner,
+  GroupAssignment,
+  Rejection,
+  SubscriptionGrant,
+} from './delivery-interfaces.js';
+import {
+  assertKind,
+  awaitsResend,
+  type DeadLetterCandidate,
+  type Inflight,
+  type InflightEntry,
+  isUnreceived,
+  mayNeedDeadLetter,
+  openAssignmentOf,
+  ownerOf,
+} from './inflight.js';
 import { PacketIdAllocator } from './packet-id-allocator.js';
 import { PacketIdState, type PacketIds } from './packet-id-table.js';
 import {
-  type DeliverySource,
   fromLoggedPosition,
   type LoggedPosition,
+  loggedSource,
   NO_POSITION,
   toLoggedPosition,
 } from './qos2-log-position-codec.js';
@@ -38,50 +55,6 @@ export type OutboundStep = 'sent' | 'replayed' | 'received' | 'completed' | 'rep
 export interface StepOutcome {
   readonly then: () => void;
   readonly failed: () => void;
-}
-
-export interface Inflight {
-  readonly packetId: number;
-  readonly qos: 1 | 2;
-  readonly source: DeliverySource;
-  /**
-   * Undefined for a message that is not in a message shard, that is, a retained message. The entry then holds the
-   * message itself in `message`.
-   */
-  readonly at: StoredAt | undefined;
-  message: OutgoingMessage | undefined;
-  /** Undefined for an entry restored after a restart, until it is resent. */
-  topicName?: string;
-  /** The retained QoS 0 message of its topic that followed it. It also follows a resend, which is the older value. */
-  followedBy?: { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant };
-  /**
-   * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
-   */
-  terms: SubscriptionGrant | undefined;
-  /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
-  assignment: Assignment | undefined;
-  /** The replay of a restored QoS 1 message, which has no assignment. */
-  replay?: AssignmentOwner;
-  /** A monitored assignment that the session owns, until the handshake or the connection ends. */
-  monitored?: Assignment | undefined;
-  /** Outlives `monitored`, so that a resend knows its group. */
-  monitoring?: Monitoring;
-  /** A negative PUBREC that arrived before the message was read for its resend. */
-  earlyRejection?: Rejection;
-  /** Resolves when the dead letter of a rejected message is stored. */
-  deadLetter?: Promise<void>;
-  /** Whether it is recorded as discarded. It keeps its packet id, because the client may still acknowledge it. */
-  isDropped?: boolean;
-  /** Set from its restoration until its first resend. Earlier messages may be unread until then. */
-  isRestored?: boolean;
-  /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
-  stage: 'unsent' | 'sent' | 'releasing' | 'released';
-  /**
-   * `perhaps-again`: a crashed broker may have sent the message under another packet id, so DUP is set. [MQTT-3.3.1-1]
-   */
-  readonly attempt: 'first' | 'perhaps-again';
-  /** `failed`: the session log write for the current stage failed. */
-  step: 'fine' | 'failed';
 }
 
 /** A delivery restored after a restart. */
@@ -139,7 +112,7 @@ export const ANY_PACKET_ID = 1;
 export class DurableInflight implements PacketIds {
   readonly #deps: DurableInflightDeps;
   /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
-  readonly #entries = new ChurnMap<number, Inflight>();
+  readonly #entries = new ChurnMap<number, InflightEntry>();
   readonly #ids: PacketIdAllocator;
   /** The restored QoS 1 messages whose replays have not resumed yet, by subscription number. */
   #ofReplays: Map<number, ReplayInflight & { readonly entries: Inflight[] }> | undefined;
@@ -164,31 +137,33 @@ export class DurableInflight implements PacketIds {
     this.#ids = new PacketIdAllocator(this.#entries, { next: from.nextPacketId, inflightMax: deps.inflightMax });
     for (const at of from.done) this.#done.add(at);
     for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
-      const { source, at } = fromLoggedPosition(logged);
+      const { kind, at } = fromLoggedPosition(logged);
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
-      this.#restore({ packetId, qos, source, at, stage });
+      this.#restore({ packetId, qos, kind, at, stage }, loggedSource(logged));
     }
     if (from.saved !== undefined) this.#restoreSaved(from.saved);
   }
 
-  #restore({
-    packetId,
-    qos,
-    source,
-    at,
-    stage,
-  }: Pick<Inflight, 'packetId' | 'qos' | 'source' | 'at' | 'stage'>): Inflight {
+  #restore(
+    { packetId, qos, kind, at, stage }: Pick<Inflight, 'packetId' | 'qos' | 'kind' | 'at' | 'stage'>,
+    source: Inflight['source'],
+  ): Inflight {
     const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
-    const entry: Inflight = { packetId, qos, source, at, ...unknown, stage, step: 'fine', isRestored: true };
+    // The compiler cannot see that `kind` and `at` belong together.
+    const entry = { packetId, qos, kind, at, source, ...unknown, stage, step: 'fine', isRestored: true } as Inflight;
+    assertKind(entry);
     this.#entries.set(packetId, entry);
-    if (source === 'own' && at !== undefined) this.#restored.add(at);
+    if (entry.kind === 'subscription') this.#restored.add(entry.at);
     return entry;
   }
 
   #restoreSaved({ skippedIds, deliveries, order }: SavedInflight): void {
     for (const packetId of skippedIds) this.#ids.release(packetId, order.length + skippedIds.length);
     for (const { packetId, at, replay } of deliveries) {
-      const entry = this.#restore({ packetId, qos: 1, source: replay ? 'replay' : 'own', at, stage: 'sent' });
+      const entry = this.#restore(
+        { packetId, qos: 1, kind: replay ? 'replay' : 'subscription', at, stage: 'sent' },
+        replay ? 'replay' : 'own',
+      );
       if (typeof replay !== 'object') continue;
       const { subscription, position } = replay;
       this.#ofReplays ??= new Map();
@@ -213,10 +188,13 @@ export class DurableInflight implements PacketIds {
     const skippedIds = [...(this.#ids.skipped ?? [])];
     const deliveries: SavedDelivery[] = [];
     const entries = this.inResendOrder();
-    for (const { packetId, qos, source, at, assignment, replay = assignment?.owner } of entries) {
+    for (const entry of entries) {
+      const { packetId, qos, kind, at } = entry;
       if (qos === 2) continue;
+      const replay = ownerOf(entry);
       if (at === undefined) skippedIds.push(packetId);
-      else deliveries.push({ packetId, at, replay: source === 'own' ? undefined : (replay?.progress ?? 'ended') });
+      else
+        deliveries.push({ packetId, at, replay: kind === 'subscription' ? undefined : (replay?.progress ?? 'ended') });
     }
     const order = entries.map(({ packetId }) => packetId);
     return { nextPacketId: this.nextPacketId, skippedIds, firstUnread, deliveries, order };
@@ -259,16 +237,35 @@ export class DurableInflight implements PacketIds {
   /** Returns the entries in the order of their resends. Whatever this broker has sent precedes the restored ones. */
   inResendOrder(): Inflight[] {
     const all = [...this.#entries.values()];
+    all.forEach(assertKind);
     return [...all.filter((entry) => !awaitsResend(entry)), ...all.filter(awaitsResend)];
   }
 
-  onResent(entry: Inflight): void {
+  onResent(entry: InflightEntry): void {
     if (!entry.isRestored) return;
     entry.isRestored = false;
     this.#moveToEnd(entry);
   }
 
+  setTopicName(entry: InflightEntry, topicName: string): void {
+    entry.topicName = topicName;
+  }
+
+  markDropped(entry: InflightEntry): void {
+    entry.isDropped = true;
+  }
+
+  /** Makes a retained QoS 0 message follow the resend of the last earlier message of its topic. */
+  repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    const { topicName } = message;
+    let last: InflightEntry | undefined;
+    for (const entry of this.#entries.values())
+      if (entry.topicName === topicName && entry.assignment?.kind !== 'group' && isUnreceived(entry)) last = entry;
+    if (last !== undefined) last.followedBy = { message, terms };
+  }
+
   #moveToEnd(entry: Inflight): void {
+    assertKind(entry);
     this.#entries.delete(entry.packetId);
     this.#entries.set(entry.packetId, entry);
   }
@@ -284,11 +281,12 @@ export class DurableInflight implements PacketIds {
 
   /** Yields the offsets of messages that a share group or replay assigned before a restart. */
   *restoredAssignments(shard: number): Generator<number> {
-    for (const { source, at, terms } of this.#entries.values())
-      if (source === 'group' && terms === undefined && at?.shard === shard) yield at.offset;
+    for (const { kind, at } of this.#entries.values())
+      if (kind === 'restoredAssignment' && at.shard === shard) yield at.offset;
   }
 
   add(entry: Inflight): void {
+    assertKind(entry);
     const before = this.#entries.size;
     this.#entries.set(entry.packetId, entry);
     assert(this.#entries.size > before, 'an in-flight packet id must be unique');
@@ -337,7 +335,7 @@ export class DurableInflight implements PacketIds {
     this.#outgoingBytes = 0;
   }
 
-  onPubrec(entry: Inflight): void {
+  onPubrec(entry: InflightEntry): void {
     assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC requires a sent QoS 2 PUBLISH');
     entry.stage = 'releasing';
     this.#moveToEnd(entry); // PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
@@ -370,14 +368,14 @@ export class DurableInflight implements PacketIds {
   }
 
   #holdsCursorBelow({ shard, offset }: StoredAt): boolean {
-    for (const { source, stage, at } of this.#entries.values())
-      if (source === 'own' && stage !== 'released' && at?.shard === shard && at.offset < offset) return true;
+    for (const { kind, stage, at } of this.#entries.values())
+      if (kind === 'subscription' && stage !== 'released' && at.shard === shard && at.offset < offset) return true;
     return false;
   }
 
   /** Marks a message so that the session's own log reads skip it. */
-  #rememberDone({ source, at }: Inflight): void {
-    if (source === 'own' && at !== undefined) this.#done.add(at);
+  #rememberDone({ kind, at }: Inflight): void {
+    if (kind === 'subscription') this.#done.add(at);
   }
 
   /**
@@ -388,7 +386,7 @@ export class DurableInflight implements PacketIds {
     const oldestDone = this.#done.oldestOf(shard);
     if (oldestDone === undefined || this.#done.countOf(shard) < doneMax) return undefined;
     for (const entry of this.#entries.values()) {
-      const isAwaited = entry.source === 'own' && entry.stage === 'sent' && entry.at?.shard === shard;
+      const isAwaited = entry.kind === 'subscription' && entry.stage === 'sent' && entry.at.shard === shard;
       if (isAwaited && entry.at.offset < oldestDone) return entry;
     }
     return undefined;
@@ -397,6 +395,7 @@ export class DurableInflight implements PacketIds {
   remove(packetId: number): Inflight | undefined {
     const entry = this.#entries.get(packetId);
     if (entry === undefined) return undefined;
+    assertKind(entry);
     this.#entries.delete(packetId);
     this.#ids.release(packetId);
     this.assignedBytes -= leasedBytesOf(entry);
@@ -414,11 +413,18 @@ export class DurableInflight implements PacketIds {
     this.#done.dropFrom(from);
     this.#restored.dropFrom(from);
     for (const entry of [...this.#entries.values()]) {
-      const { packetId, qos, source, at } = entry;
-      if (source !== 'own' || at?.shard !== from.shard || at.offset < from.offset) continue;
+      if (entry.kind !== 'subscription' || entry.at.shard !== from.shard || entry.at.offset < from.offset) continue;
+      const { packetId, qos } = entry;
       this.remove(packetId);
       if (qos === 1) continue;
-      this.#entries.set(packetId, { ...entry, source: 'other', at: undefined, stage: 'released', step: 'fine' });
+      this.#entries.set(packetId, {
+        ...entry,
+        kind: 'direct',
+        at: undefined,
+        stage: 'released',
+        source: 'other',
+        step: 'fine',
+      });
     }
   }
 
@@ -431,7 +437,7 @@ export class DurableInflight implements PacketIds {
    * Writes the current stage to the session log. If a message cannot be resent, its PUBREC is not logged, because the
    * broker releases such a message after a restart anyway.
    */
-  logStage(entry: Inflight): void {
+  logStage(entry: InflightEntry): void {
     entry.step = 'fine';
     const { packetId, stage } = entry;
     assert(stage === 'unsent' || stage === 'releasing', 'only a pending stage can be logged');
@@ -444,17 +450,17 @@ export class DurableInflight implements PacketIds {
     const failed = () => {
       entry.step = 'failed'; // retried on the next connection
     };
-    const sent = entry.source === 'replay' ? 'replayed' : 'sent';
+    const sent = entry.kind === 'replay' ? 'replayed' : 'sent';
     this.#deps.logStep({ kind: stage === 'unsent' ? sent : 'received', packetId, at }, { then, failed });
   }
 
   /**
-   * Lowers `cursors` to the oldest in-flight offsets of one source. Released messages are skipped, because the session
+   * Lowers `cursors` to the oldest in-flight offsets of one kind. Released messages are skipped, because the session
    * log covers them.
    */
-  lower(cursors: number[], source: DeliverySource): void {
+  lower(cursors: number[], kind: Inflight['kind']): void {
     for (const entry of this.#entries.values()) {
-      if (entry.source !== source || entry.at === undefined || entry.stage === 'released') continue;
+      if (entry.kind !== kind || entry.at === undefined || entry.stage === 'released') continue;
       const { shard, offset } = entry.at;
       cursors[shard] = Math.min(cursors[shard] ?? offset, offset);
     }
@@ -466,8 +472,8 @@ export class DurableInflight implements PacketIds {
    * session no longer tracks which messages were delivered.
    */
   ownRanges(): UnreadRange[] {
-    return [...this.#entries.values()].flatMap(({ source, at, stage }) =>
-      source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
+    return [...this.#entries.values()].flatMap(({ kind, at, stage }) =>
+      kind === 'subscription' && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
     );
   }
 
@@ -479,7 +485,7 @@ export class DurableInflight implements PacketIds {
   committed(cursors: readonly number[]): void {
     if (this.#done.isEmpty && this.#restored.isEmpty) return;
     const lowest = [...cursors];
-    this.lower(lowest, 'own');
+    this.lower(lowest, 'subscription');
     for (const [shard, cursor] of lowest.entries()) {
       this.#done.dropBelow(shard, cursor);
       this.#unlogged.dropBelow(shard, cursor);
@@ -501,19 +507,19 @@ export class DurableInflight implements PacketIds {
    * Removes and yields the assignments to reassign after a disconnect. QoS 2 messages stay, because the session log may
    * already record them as sent.
    */
-  *takeReturnable(): Generator<Inflight & { readonly assignment: Assignment }> {
+  *takeReturnable(): Generator<{ readonly packetId: number; readonly assignment: Assignment }> {
     for (const entry of this.#entries.values()) {
       const { packetId, assignment, qos } = entry;
-      if (!assignment || (assignment.onDetach === 'keep' && !assignment.owner.isSuperseded) || qos === 2) continue;
+      if (!assignment || (assignment.kind === 'replay' && !assignment.owner.isSuperseded) || qos === 2) continue;
       this.remove(packetId);
-      yield { ...entry, assignment };
+      yield { packetId, assignment };
     }
   }
 
-  #onStored(entry: Inflight): void {
+  #onStored(entry: InflightEntry): void {
     if (entry.stage === 'unsent') {
       entry.stage = 'sent';
-      if (entry.source === 'group' || entry.source === 'replay') this.#makeOwn(entry);
+      if ((entry.kind === 'group' || entry.kind === 'replay') && entry.at !== undefined) this.#makeOwn(entry);
       this.#deps.onPacketIdStored(entry);
     } else {
       assert(entry.stage === 'releasing', 'the stored stage must be releasing');
@@ -525,22 +531,31 @@ export class DurableInflight implements PacketIds {
   /**
    * Transfers a QoS 2 message from its share group or replay to the session, once the message is in the session log.
    */
-  #makeOwn(entry: Inflight): void {
+  #makeOwn(entry: Extract<InflightEntry, { kind: Assignment['kind'] }>): void {
     const { assignment, at, packetId } = entry;
     if (assignment === undefined || this.#entries.get(packetId) !== entry) return; // the session has ended
     this.assignedBytes -= leasedBytesOf(entry);
     assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
+    const ofGroup = entry.kind === 'group' ? entry.assignment : undefined;
     entry.assignment = undefined;
     entry.message = undefined; // reread from the log when needed
-    if (assignment.monitoring === undefined) assignment.owner.settled(at);
+    if (entry.kind === 'replay' || ofGroup?.monitoring === undefined) assignment.owner.settled(at);
     else {
-      entry.monitoring = assignment.monitoring;
-      this.monitor(entry, assignment);
+      entry.monitoring = ofGroup.monitoring;
+      this.monitor(entry, ofGroup);
       assignment.owner.transferred?.();
     }
   }
 
-  monitor(entry: Inflight, assignment: Assignment | undefined): void {
+  onEarlyRejection(entry: DeadLetterCandidate, rejection: Rejection): void {
+    entry.earlyRejection = rejection;
+  }
+
+  onDeadLetterStarted(entry: DeadLetterCandidate, stored: Promise<void>): void {
+    entry.deadLetter = stored;
+  }
+
+  monitor(entry: DeadLetterCandidate, assignment: GroupAssignment | undefined): void {
     this.assignedBytes -= leasedBytesOf(entry);
     entry.monitored = assignment;
     this.assignedBytes += leasedBytesOf(entry);
@@ -549,16 +564,14 @@ export class DurableInflight implements PacketIds {
   /** Tells the share groups that they can stop waiting for the QoS 2 messages that stay with the offline session. */
   endMonitoring(): void {
     for (const entry of this.#entries.values()) {
+      if (!mayNeedDeadLetter(entry) || entry.monitored === undefined) continue;
       const { monitored } = entry;
-      if (monitored === undefined) continue;
       this.monitor(entry, undefined);
       monitored.owner.returned(monitored);
     }
   }
 }
 
-export const awaitsResend = ({ isRestored, stage }: Inflight): boolean => isRestored === true && stage === 'sent';
-
-function leasedBytesOf({ monitored, assignment = monitored }: Inflight): number {
-  return assignment === undefined ? 0 : assignment.message.heldBytes;
+function leasedBytesOf(entry: Inflight): number {
+  return openAssignmentOf(entry)?.message.heldBytes ?? 0;
 }

@@ -32,6 +32,7 @@ import {
   type AssignmentOwner,
   type DeadLetterWriter,
   type DeliveryLink,
+  type GroupAssignment,
   NO_OWNER,
   type OfferOutcome,
   type QueueContents,
@@ -43,19 +44,22 @@ import {
 } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { ReplayInflight, RestoredInflight } from './durable-inflight.js';
-import {
-  ANY_PACKET_ID,
-  awaitsResend,
-  DurableInflight,
-  type DurableInflightDeps,
-  type Inflight,
-} from './durable-inflight.js';
+import { ANY_PACKET_ID, DurableInflight, type DurableInflightDeps } from './durable-inflight.js';
 import { lowerQoS } from './effective-qos.js';
+import {
+  awaitsResend,
+  type DeadLetterCandidate,
+  type Inflight,
+  isUnreceived,
+  mayNeedDeadLetter,
+  openAssignmentOf,
+  ownerOf,
+} from './inflight.js';
 import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { nextRangeStart, rangeSizeFor } from './packet-id-allocator.js';
 import { LARGEST_PACKET_ID } from './packet-id-table.js';
-import { sourceOf, UNUSED_POSITION } from './qos2-log-position-codec.js';
+import { UNUSED_POSITION } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import type { SavedInflight } from './saved-inflight.js';
 import {
@@ -88,7 +92,7 @@ export interface PersistentSessionDeliveryDeps {
   /** Returns the delivery options for a message that a replay sent before a restart. */
   readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
   /** Returns undefined unless the session must store a dead letter if the client rejects this group message. */
-  readonly deadLetterWriter: (assignment: Assignment) => DeadLetterWriter | undefined;
+  readonly deadLetterWriter: (assignment: GroupAssignment) => DeadLetterWriter | undefined;
   /** Checks read permission before a resend, because the permission may have been revoked. */
   readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
   /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
@@ -113,6 +117,9 @@ interface DurableSending extends Sending {
   readonly at: StoredAt | undefined;
   readonly assignment: Assignment | undefined;
 }
+
+/** Who reads the messages before a restored one: the session for its own subscriptions, or a replay. */
+type Reader = 'session' | 'replay';
 
 /** The send window and its in-flight messages. */
 interface Flight {
@@ -229,20 +236,22 @@ export class PersistentSessionDelivery
 
   /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
   replayCapacity(at: StoredAt): number {
-    return this.#resend.length === 0 || this.#precedesResend(at, 'group') ? this.assignmentQuota : 0;
+    return this.#resend.length === 0 || this.#precedesResend(at, 'replay') ? this.assignmentQuota : 0;
   }
 
-  /** Returns the position of the next resend, if it waits for the reader of this source. */
-  #awaitedResend(source: 'own' | 'group'): StoredAt | undefined {
+  /** Returns the position of the next resend, if it waits for this reader. */
+  #awaitedResend(reader: Reader): StoredAt | undefined {
     const [first] = this.#resend;
-    if (first?.at === undefined || first.source !== source || !awaitsResend(first)) return undefined;
+    // A replay resumes behind its restored QoS 1 messages, so only its QoS 2 messages wait for it.
+    const kind = reader === 'session' ? 'subscription' : 'restoredAssignment';
+    if (first?.at === undefined || first.kind !== kind || !awaitsResend(first)) return undefined;
     if (this.inflight === LARGEST_PACKET_ID || this.isDeferred) return undefined; // the reader could not send
-    if (source === 'group') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
+    if (reader === 'replay') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
     return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
   }
 
-  #precedesResend({ shard, offset }: StoredAt, source: 'own' | 'group'): boolean {
-    const next = this.#awaitedResend(source);
+  #precedesResend({ shard, offset }: StoredAt, reader: Reader): boolean {
+    const next = this.#awaitedResend(reader);
     if (next === undefined) return false;
     return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
   }
@@ -262,7 +271,7 @@ export class PersistentSessionDelivery
 
   oldestWaiting(): Promise<number | undefined> {
     const inflight: number[] = []; // sparse: the lowest offset by shard
-    this.#flight?.inflight.lower(inflight, 'own');
+    this.#flight?.inflight.lower(inflight, 'subscription');
     const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#positions.firstWaiting()];
     return oldestPublishTime(places, this.#deps, this.consumer);
   }
@@ -282,33 +291,35 @@ export class PersistentSessionDelivery
   unacknowledged(): readonly Inflight[] {
     if (this.#flight === undefined) return NOTHING_TO_RESEND;
     return this.#unreceived().filter(
-      ({ isDropped, qos, assignment }) => !isDropped && (qos === 2 || assignment?.onDetach !== 'return'),
+      ({ isDropped, qos, assignment }) => !isDropped && (qos === 2 || assignment?.kind !== 'group'),
     );
   }
 
-  /** Needs no commit, because a restored session starts at the log start. */
+  /**
+   * Removes the messages below these offsets from the backlog, because the log no longer has them. That needs no commit
+   * of the cursor: a restored session never starts before the log does.
+   */
   dropBelow(offsets: readonly number[]): void {
     this.#positions.dropBelow(offsets);
     for (const entry of this.unacknowledged())
-      if (entry.at && entry.at.offset < (offsets[entry.at.shard] ?? 0)) entry.isDropped = true;
+      if (entry.at && entry.at.offset < (offsets[entry.at.shard] ?? 0)) this.#inflight.markDropped(entry);
   }
 
   dropAll(): void {
     this.#positions.dropBelow(this.#deps.log.ends());
-    for (const entry of this.unacknowledged()) entry.isDropped = true;
+    for (const entry of this.unacknowledged()) this.#inflight.markDropped(entry);
   }
 
   /** Whether any in-flight message is outside the message shards. */
   get hasRetained(): boolean {
-    for (const { at, assignment } of this.#flight?.inflight.values() ?? [])
-      if (at === undefined && assignment === undefined) return true;
+    for (const { kind } of this.#flight?.inflight.values() ?? []) if (kind === 'direct') return true;
     return false;
   }
 
   /** Whether a replay is waiting for the session log to record a message before it can advance. */
   get holdsReplays(): boolean {
-    for (const { source, stage, step } of this.#flight?.inflight.values() ?? [])
-      if (source === 'replay' && stage === 'unsent' && step === 'fine') return true;
+    for (const { kind, stage, step } of this.#flight?.inflight.values() ?? [])
+      if (kind === 'replay' && stage === 'unsent' && step === 'fine') return true;
     return false;
   }
 
@@ -320,7 +331,7 @@ export class PersistentSessionDelivery
   /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
   cursors(): number[] {
     const lowest = this.#positions.lowest();
-    this.#flight?.inflight.lower(lowest, 'own');
+    this.#flight?.inflight.lower(lowest, 'subscription');
     return lowest;
   }
 
@@ -357,7 +368,9 @@ export class PersistentSessionDelivery
 
   needed(): number[] {
     const lowest = this.cursors();
-    this.#flight?.inflight.lower(lowest, 'group'); // the session log refers to these offsets
+    // The session log refers to these offsets.
+    this.#flight?.inflight.lower(lowest, 'group');
+    this.#flight?.inflight.lower(lowest, 'restoredAssignment');
     return lowest;
   }
 
@@ -432,9 +445,8 @@ export class PersistentSessionDelivery
   /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
   sentBelow(): number[] {
     const below: number[] = [];
-    for (const { qos, source, at } of this.#flight?.inflight.values() ?? [])
-      if (qos === 1 && source === 'own' && at !== undefined)
-        below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
+    for (const { qos, kind, at } of this.#flight?.inflight.values() ?? [])
+      if (qos === 1 && kind === 'subscription') below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
     return Array.from(below, (offset) => offset ?? 0);
   }
 
@@ -470,8 +482,9 @@ export class PersistentSessionDelivery
     this.#resend = [];
     for (const entry of inflight.inResendOrder()) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
-      if (entry.deadLetter) void this.#completeRejected(link, entry);
-      if (entry.stage === 'released' || entry.stage === 'releasing' || entry.deadLetter)
+      const isRejected = mayNeedDeadLetter(entry) && entry.deadLetter !== undefined;
+      if (isRejected) void this.#completeRejected(link, entry);
+      if (entry.stage === 'released' || entry.stage === 'releasing' || isRejected)
         window.spend(); // an unfinished handshake uses send quota
       else this.#resend.push(entry);
       if (entry.step === 'failed') inflight.logStage(entry);
@@ -538,12 +551,7 @@ export class PersistentSessionDelivery
 
   /** Called when a retained message is sent at QoS 0. A resend must not leave the client with an older value. */
   repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
-    if (this.#flight === undefined) return;
-    const { topicName } = message;
-    let last: Inflight | undefined;
-    for (const entry of this.#flight.inflight.values())
-      if (entry.topicName === topicName && entry.assignment?.isShared !== true && isUnreceived(entry)) last = entry;
-    if (last !== undefined) last.followedBy = { message, terms };
+    this.#flight?.inflight.repeatAfterResend(message, terms);
   }
 
   setRetainedWaiting(isWaiting: boolean): void {
@@ -577,8 +585,8 @@ export class PersistentSessionDelivery
 
   deliverAssigned(assignment: Assignment): OfferOutcome {
     const link = this.#link;
-    const { message, terms, at, isShared } = assignment;
-    if (link === undefined || (at && !isShared ? this.replayCapacity(at) : this.assignmentCapacity) === 0)
+    const { kind, message, terms, at } = assignment;
+    if (link === undefined || (kind === 'replay' ? this.replayCapacity(at) : this.assignmentCapacity) === 0)
       return 'refused';
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     message.own(); // may be reassigned later
@@ -641,7 +649,7 @@ export class PersistentSessionDelivery
       );
       return;
     }
-    if (entry?.source === 'group' && this.#deferRejection(link, entry, rejectionOf(reason, text))) return;
+    if (entry && mayNeedDeadLetter(entry) && this.#deferRejection(link, entry, rejectionOf(reason, text))) return;
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
@@ -653,19 +661,20 @@ export class PersistentSessionDelivery
   }
 
   /** Returns whether a PUBREC leaves a group's message in flight, because it may need a dead letter first. */
-  #deferRejection(link: DeliveryLink, entry: Inflight, rejection: Rejection | undefined): boolean {
+  #deferRejection(link: DeliveryLink, entry: Readonly<DeadLetterCandidate>, rejection: Rejection | undefined): boolean {
     const { qos, stage, monitored, deadLetter } = entry;
     if (deadLetter !== undefined) return true;
     if (rejection === undefined || qos !== 2 || stage !== 'sent') return false;
     if (this.#resend.includes(entry)) {
-      entry.earlyRejection = rejection;
+      this.#inflight.onEarlyRejection(entry, rejection);
       return true;
     }
     if (monitored === undefined) return false;
     const store = this.#deps.deadLetterWriter(monitored);
     if (store === undefined) return false;
     // Without a limit, the message is discarded. A broker that closes has detached the session, which keeps it.
-    entry.deadLetter = store(rejection).catch(() => {});
+    const stored = store(rejection).catch(() => {});
+    this.#inflight.onDeadLetterStarted(entry, stored);
     this.#inflight.monitor(entry, { ...monitored, owner: NO_OWNER });
     monitored.owner.settled(monitored.at);
     void this.#completeRejected(link, entry);
@@ -674,7 +683,7 @@ export class PersistentSessionDelivery
   }
 
   /** An offline session may be migrating, so its next connection completes the handshake. */
-  async #completeRejected(link: DeliveryLink, entry: Inflight): Promise<void> {
+  async #completeRejected(link: DeliveryLink, entry: Readonly<DeadLetterCandidate>): Promise<void> {
     await entry.deadLetter;
     if (this.#link !== link || this.#inflight.get(entry.packetId) !== entry) return;
     this.#window.forget(entry.packetId);
@@ -727,10 +736,14 @@ export class PersistentSessionDelivery
 
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     const entry = this.#inflight.remove(packetId);
-    const assignment = entry?.assignment ?? entry?.monitored;
-    const owner = assignment?.owner ?? entry?.replay;
-    if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true) {
-      const isExact = entry.source === 'own' && entry.at ? this.#discard(entry.at) : !owner?.mayRepeat?.(entry.at);
+    const owner = entry && ownerOf(entry);
+    if (entry && isFailure(reason))
+      assert(
+        isAwaitedByGroup(entry) === (openAssignmentOf(entry)?.isShared === true),
+        'the kind must agree with isShared',
+      );
+    if (isFailure(reason) && entry !== undefined && !isAwaitedByGroup(entry)) {
+      const isExact = entry.kind === 'subscription' ? this.#discard(entry.at) : !owner?.mayRepeat?.(entry.at);
       if (!entry.isDropped) this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected', isExact });
     }
     if (owner) owner.settled(entry?.at, rejectionOf(reason, text));
@@ -750,24 +763,26 @@ export class PersistentSessionDelivery
       'resends must precede new messages [MQTT-4.6.0-1]',
     );
     const packetId = this.#window.begin(qos);
-    const source = sourceOf(at, assignment);
+    const kind = assignment?.kind ?? (at === undefined ? 'direct' : 'subscription');
     const stage = qos === 1 ? 'sent' : 'unsent';
     const attempt = this.#attemptOf({ at, assignment }, qos);
     const { topicName } = message;
-    const entry: Inflight = {
+    // One literal gives all kinds the same shape in V8. The compiler cannot see that `kind` agrees with the other fields.
+    const entry = {
       packetId,
       qos,
-      source,
+      kind,
+      source:
+        at === undefined ? 'other' : assignment ? { return: 'group', keep: 'replay' }[assignment.onDetach] : 'own',
       at,
-      message,
+      message: kind === 'subscription' ? undefined : message,
       topicName,
       terms,
       assignment,
       stage,
       attempt,
       step: 'fine',
-    };
-    if (source === 'own') entry.message = undefined; // can be reread from the log
+    } as Inflight;
     this.#inflight.add(entry);
     const link = this.#link;
     assert(link, 'a handshake requires a connection');
@@ -788,7 +803,7 @@ export class PersistentSessionDelivery
    * first attempt, because an earlier send would be recorded in the session log.
    */
   #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
-    const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
+    const isKnown = assignment === undefined ? qos === 2 : assignment.kind === 'group';
     return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
   }
 
@@ -822,22 +837,22 @@ export class PersistentSessionDelivery
 
   /** Returns whether the next resend can be sent, or the messages before it can be read. */
   #canResend(): boolean {
-    const awaited = this.#awaitedResend('own');
+    const awaited = this.#awaitedResend('session');
     if (awaited !== undefined && this.#positions.nextUpTo(awaited) === undefined) return false; // the backlog scan
     // A message cannot be sent until its packet id is stored in the session log, nor pass one that waits for that.
-    return this.#resend[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#awaitedResend('group');
+    return this.#resend[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#awaitedResend('replay');
   }
 
   beforeReading(): Promise<void> | undefined {
     const [first] = this.#resend;
     if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
-    return this.#awaitedResend('own') ? undefined : this.#readAndResend(this.#link, first);
+    return this.#awaitedResend('session') ? undefined : this.#readAndResend(this.#link, first);
   }
 
   next(): UnreadRange | undefined {
     if (!this.#canRead()) return undefined;
     if (this.#resend.length === 0) return this.#nextUnread();
-    const awaited = this.#awaitedResend('own');
+    const awaited = this.#awaitedResend('session');
     return awaited && this.#positions.nextUpTo(awaited);
   }
 
@@ -891,21 +906,10 @@ export class PersistentSessionDelivery
       return;
     }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
-    const resent: Assignment = {
-      owner: NO_OWNER,
-      message: found,
-      terms,
-      at,
-      onDetach: 'keep',
-      monitoring: entry.monitoring,
-    };
-    if (entry.source === 'group' && entry.monitored === undefined && this.#deps.deadLetterWriter(resent)) {
-      found.own();
-      this.#inflight.monitor(entry, resent);
-    }
+    if (mayNeedDeadLetter(entry)) this.#monitorResend(entry, found, terms);
     const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
     if (message === undefined) this.#deps.stats.discards.record({ queue: this.queue, cause: 'hook' });
-    if (message === undefined || entry.earlyRejection !== undefined) {
+    if (message === undefined || earlyRejectionOf(entry) !== undefined) {
       this.#abandon(entry);
       return;
     }
@@ -920,8 +924,25 @@ export class PersistentSessionDelivery
     }
     this.#window.spend();
     link.port.writeBuffer.resendFrame(frame, packetId);
-    entry.topicName = found.topicName;
+    this.#inflight.setTopicName(entry, found.topicName);
     this.#repeatRetained(link, entry);
+  }
+
+  /** Keeps a resent message in memory if its rejection would need a dead letter. Its group no longer awaits it. */
+  #monitorResend(entry: Readonly<DeadLetterCandidate>, message: OutgoingMessage, terms: SubscriptionGrant): void {
+    const { at, monitoring, monitored } = entry;
+    const resent: GroupAssignment = {
+      kind: 'group',
+      onDetach: 'keep',
+      owner: NO_OWNER,
+      message,
+      terms,
+      at,
+      monitoring,
+    };
+    if (monitored !== undefined || !this.#deps.deadLetterWriter(resent)) return;
+    message.own();
+    this.#inflight.monitor(entry, resent);
   }
 
   #repeatRetained({ port }: DeliveryLink, { followedBy }: Inflight): void {
@@ -941,18 +962,17 @@ export class PersistentSessionDelivery
     entry: Inflight,
     { port }: DeliveryLink,
   ): { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant } {
-    const { source, at, qos } = entry;
-    const isRestored = source === 'group' && entry.terms === undefined;
-    const replayed = isRestored ? this.#deps.replayGrantFor(found) : undefined;
+    const { kind, at, qos } = entry;
+    const replayed = kind === 'restoredAssignment' ? this.#deps.replayGrantFor(found) : undefined;
     const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
-    const wasNumbered = (source === 'replay' || replayed !== undefined) && port.version === 5;
+    const wasNumbered = (kind === 'replay' || replayed !== undefined) && port.version === 5;
     if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
     return { message: withStreamOffset(found, at.offset, expiryNow(this.#deps.clock, found)), terms };
   }
 
-  #grantForResend(message: OutgoingMessage, { source, at }: Inflight): SubscriptionGrant | undefined {
-    if (source === 'group') return this.#deps.groupGrantFor(message);
-    return at && source === 'own' ? this.#deps.grantFor(message, at) : undefined;
+  #grantForResend(message: OutgoingMessage, { kind, at }: Inflight): SubscriptionGrant | undefined {
+    if (kind === 'restoredAssignment') return this.#deps.groupGrantFor(message);
+    return kind === 'subscription' ? this.#deps.grantFor(message, at) : undefined;
   }
 
   /**
@@ -963,9 +983,10 @@ export class PersistentSessionDelivery
     assert(entry.stage === 'sent', 'only a sent message can be abandoned');
     if (entry.qos === 2) {
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
-      this.onPubrec(entry.packetId, entry.earlyRejection?.code ?? ReasonCode.success, entry.earlyRejection?.text);
+      const rejection = earlyRejectionOf(entry);
+      this.onPubrec(entry.packetId, rejection?.code ?? ReasonCode.success, rejection?.text);
     } else {
-      if (entry.source === 'own' && entry.at !== undefined) this.#discard(entry.at);
+      if (entry.kind === 'subscription') this.#discard(entry.at);
       this.#settled(entry.packetId);
     }
   }
@@ -977,7 +998,7 @@ export class PersistentSessionDelivery
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
     const link = this.#link;
     const [first] = this.#resend;
-    if (link && first?.source === 'own' && first.at?.shard === at.shard && first.at.offset === at.offset) {
+    if (link && first?.kind === 'subscription' && first.at.shard === at.shard && first.at.offset === at.offset) {
       if (this.#canRead()) this.#resendFirst(link, first, message);
       return this.#resend[0] === first ? 'refused' : 'taken';
     }
@@ -991,7 +1012,7 @@ export class PersistentSessionDelivery
       return 'taken';
     }
     message.ageTo(nowMs);
-    const capacity = this.#precedesResend(at, 'own') ? this.#quota : this.capacity;
+    const capacity = this.#precedesResend(at, 'session') ? this.#quota : this.capacity;
     if (link === undefined || capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });
@@ -1020,8 +1041,14 @@ export class PersistentSessionDelivery
   }
 }
 
-/** After PUBREC, the client has the message. */
-const isUnreceived = ({ stage }: Inflight): boolean => stage === 'unsent' || stage === 'sent';
+/** A group that still awaits a message decides what its rejection means, and records any discard itself. */
+function isAwaitedByGroup(entry: Inflight): boolean {
+  const assignment = openAssignmentOf(entry);
+  return assignment?.kind === 'group' && assignment.owner !== NO_OWNER;
+}
+
+const earlyRejectionOf = (entry: Inflight): Rejection | undefined =>
+  mayNeedDeadLetter(entry) ? entry.earlyRejection : undefined;
 
 function write(
   { port }: DeliveryLink,

@@ -1,15 +1,13 @@
-// The source of a QoS 2 message, which determines how the session log encodes its position:
-//   - own: the session's own subscriptions. Encoded as the position in the message shards.
-//   - group: a share group. Encoded with the highest bit of the shard number set. The bit is needed because the
-//     session's own subscriptions may also match the message, and must not skip it.
-//   - replay: encoded like `group`. After a restart the subscriptions tell the two apart.
-//   - other: not in a message shard (a retained message). Encoded as NOWHERE.
+// How the session log encodes the position of a QoS 2 message, by its kind (inflight.ts):
+//   - A message of the session's own subscriptions has its position in the message shards.
+//   - A message of a share group or a replay also has the highest bit of the shard number set, because the session's own
+//     subscriptions may match it too, and must not skip it. Both are decoded as `restoredAssignment`.
+//   - A message that is in no message shard has NO_POSITION.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from '../../storage/log/message-position.js';
-import { type Assignment, DELAYED_SHARD } from './delivery-interfaces.js';
-
-export type DeliverySource = 'own' | 'group' | 'replay' | 'other';
+import { DELAYED_SHARD } from './delivery-interfaces.js';
+import type { Inflight } from './inflight.js';
 
 /** A position as encoded in the session log. */
 export type LoggedPosition = StoredAt;
@@ -22,30 +20,26 @@ export const NO_POSITION: LoggedPosition = { shard: 0xfffe, offset: 0 };
 /** For a step that must match no handshake. */
 export const UNUSED_POSITION: LoggedPosition = { ...NO_POSITION, offset: 1 };
 
-const GROUP = 0x8000;
-assert(NO_POSITION.shard > GROUP && NO_POSITION.shard !== DELAYED_SHARD, 'NO_POSITION must not be a valid shard');
+const ASSIGNED = 0x8000;
+assert(NO_POSITION.shard > ASSIGNED && NO_POSITION.shard !== DELAYED_SHARD, 'NO_POSITION must not be a valid shard');
 
-export function sourceOf(at: StoredAt | undefined, assignment: Assignment | undefined): DeliverySource {
-  if (at === undefined) return 'other';
-  if (assignment === undefined) return 'own';
-  return assignment.onDetach === 'return' ? 'group' : 'replay';
+export function toLoggedPosition({ kind, at }: Pick<Inflight, 'kind' | 'at'>): LoggedPosition {
+  if (at === undefined) return NO_POSITION;
+  assert(at.shard < ASSIGNED, 'the highest shard bit is reserved for groups and replays');
+  return kind === 'subscription' ? at : { shard: at.shard | ASSIGNED, offset: at.offset };
 }
 
-export function toLoggedPosition(delivery: {
-  readonly source: DeliverySource;
-  readonly at: StoredAt | undefined;
-}): LoggedPosition {
-  const { source, at } = delivery;
-  if (source === 'other' || at === undefined) return NO_POSITION;
-  assert(at.shard < GROUP, 'the highest shard bit is reserved for groups and replays');
-  return source === 'own' ? at : { shard: at.shard | GROUP, offset: at.offset };
+type DecodedPosition =
+  | { readonly kind: 'subscription' | 'restoredAssignment'; readonly at: StoredAt }
+  | { readonly kind: 'direct'; readonly at: undefined };
+
+export function fromLoggedPosition({ shard, offset }: LoggedPosition): DecodedPosition {
+  if (shard === NO_POSITION.shard) return { kind: 'direct', at: undefined };
+  if ((shard & ASSIGNED) === 0) return { kind: 'subscription', at: { shard, offset } };
+  return { kind: 'restoredAssignment', at: { shard: shard & ~ASSIGNED, offset } };
 }
 
-export function fromLoggedPosition({ shard, offset }: LoggedPosition): {
-  readonly source: DeliverySource;
-  readonly at: StoredAt | undefined;
-} {
-  if (shard === NO_POSITION.shard) return { source: 'other', at: undefined };
-  if ((shard & GROUP) === 0) return { source: 'own', at: { shard, offset } };
-  return { source: 'group', at: { shard: shard & ~GROUP, offset } };
+export function loggedSource({ shard }: LoggedPosition): Inflight['source'] {
+  if (shard === NO_POSITION.shard) return 'other';
+  return (shard & ASSIGNED) === 0 ? 'own' : 'group';
 }

@@ -48,6 +48,6 @@ export class ReplayedOffsets {
 
   *snapshot(): Generator<QoS2SnapshotEntry> {
     for (const at of this.#uncommitted.values())
-      yield { kind: 'done', packetId: 0, at: toLoggedPosition({ source: 'replay', at }) };
+      yield { kind: 'done', packetId: 0, at: toLoggedPosition({ kind: 'replay', at }) };
   }
 }

@@ -5,9 +5,10 @@ import type { FrameShape, OutgoingMessage } from '../../protocol/outgoing-messag
 import type { QoS } from '../../protocol/packets.js';
 import type { PublishFrame } from '../../protocol/publish-frame.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
-import type { Assignment, Exclusion, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
+import type { Assignment, Exclusion, GroupAssignment, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './effective-qos.js';
+import { assertKindOfAssignment } from './inflight.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 /** A message and its delivery options for one client. */
@@ -42,6 +43,7 @@ export function sendPublish<Sent extends Sending>(
   handshakes?: Handshakes<Sent>,
 ): SendOutcome {
   const { terms } = sending;
+  if (sending.assignment) assertKindOfAssignment(sending.assignment);
   const message = hasDeliveryChecks(port) ? applyDeliveryChecks(port, sending, stats) : sending.message;
   if (message === undefined) return 'withheld';
   const qos = lowerQoS(message.qos, terms.qos);
@@ -50,7 +52,7 @@ export function sendPublish<Sent extends Sending>(
   const shape = shapeFor(port, { message, terms }, qos);
   const frame = message.frame(shape);
   if (frame.bytes > port.maximumPacketSize) {
-    if (sending.assignment?.isShared) return 'tooLarge'; // another member may take it
+    if (sending.assignment?.kind === 'group') return 'tooLarge'; // another member may take it
     stats.drop('tooLarge', { client: port.clientId, topic: message.topicName }); // [MQTT-3.1.2-25]
     recordDiscard(port, sending, 'tooLarge', stats);
     return 'tooLarge';
@@ -74,8 +76,8 @@ export function sendPublish<Sent extends Sending>(
 }
 
 /** Settles an assignment whose message was not sent, unless another member of its group can get it. */
-export function outcomeOf({ owner, at, isShared }: Assignment, outcome: SendOutcome): OfferOutcome {
-  if (outcome !== 'sent' && isShared === true) return outcome;
+export function outcomeOf({ kind, owner, at }: Assignment, outcome: SendOutcome): OfferOutcome {
+  if (outcome !== 'sent' && kind === 'group') return outcome;
   if (outcome !== 'sent') owner.settled(at);
   return 'taken';
 }
@@ -116,7 +118,7 @@ function recordDiscard(
   { discards }: DeliveryStats,
 ): void {
   const { message, terms, assignment } = sending;
-  if (lowerQoS(message.qos, terms.qos) > 0 && assignment?.isShared !== true)
+  if (lowerQoS(message.qos, terms.qos) > 0 && assignment?.kind !== 'group')
     discards.record({ queue: port.clientId, cause });
 }
 
@@ -136,7 +138,7 @@ export function applyDeliveryHook(
 /** Sends a message at QoS 0 for a caller that can retry. Returns `refused` if the client is offline or congested. */
 export function sendQoS0(
   port: SessionPort | undefined,
-  sending: Sending & Pick<Assignment, 'isBurst'>,
+  sending: Sending & Pick<GroupAssignment, 'isBurst'>,
   stats: DeliveryStats,
 ): OfferOutcome {
   if (port === undefined) return 'refused';

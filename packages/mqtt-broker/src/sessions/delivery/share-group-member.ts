@@ -1,6 +1,6 @@
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { ShareMember } from '../routing/share-strategy.js';
-import type { Assignment, OfferOutcome } from './delivery-interfaces.js';
+import type { GroupAssignment, OfferOutcome } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { CloseCause, RemoteWorker } from './session-connection-interface.js';
 
@@ -25,7 +25,7 @@ export interface GroupMember extends ShareMember {
    * Offers a message to the member. Returns `refused` if the member has no capacity or no read permission, and the
    * group then tries another member. The assignment's owner gets no callback for a message sent at QoS 0.
    */
-  take(assignment: Assignment, stats: DeliveryStats): OfferOutcome;
+  take(assignment: GroupAssignment, stats: DeliveryStats): OfferOutcome;
   /** Called when the group's queue is nearly full (inflight-byte-limiter.ts). */
   expedite?(): void;
 }

@@ -238,11 +238,11 @@ class Recovery {
       case 'received':
         outbound.delete(packetId); // move to the end: PUBRELs are resent in PUBREC order
         outbound.set(packetId, { packetId, at, stage: 'released' });
-        if (fromLoggedPosition(at).source === 'own') done.push(at);
+        if (fromLoggedPosition(at).kind === 'subscription') done.push(at);
         break;
       case 'completed':
         if (sameAt(outbound.get(packetId)?.at, at)) outbound.delete(packetId);
-        if (fromLoggedPosition(at).source === 'own') done.push(at);
+        if (fromLoggedPosition(at).kind === 'subscription') done.push(at);
         break;
       case 'released':
         if (sameAt(inbound.get(packetId), at)) inbound.delete(packetId);
@@ -317,8 +317,8 @@ function applyState(session: RecoveredSession, { kept }: Pick<SessionState, 'kep
       if (content === undefined) session.contents.delete(packetId);
       else session.contents.set(packetId, content);
     } else if (kind === 'done') {
-      const { source, at: stored = at } = fromLoggedPosition(at);
-      (source === 'group' ? session.replayed : session.done).push(stored);
+      const decoded = fromLoggedPosition(at);
+      (decoded.kind === 'restoredAssignment' ? session.replayed : session.done).push(decoded.at ?? at);
     } else session.outbound.set(packetId, { packetId, at, stage: kind });
   }
 }

@@ -14,8 +14,8 @@ import { highestOffsets } from '../../storage/log/compact-offsets.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { AckQueue } from '../delivery/ack-queue.js';
 import type {
-  Assignment,
   DeliveryLink,
+  GroupAssignment,
   OfferOutcome,
   SessionDelivery,
   SubscriptionGrant,
@@ -480,7 +480,7 @@ export class Session implements Consumer {
     return this.link?.port.mayRead?.(topicName) !== false;
   }
 
-  take(assignment: Assignment, stats: DeliveryStats): OfferOutcome {
+  take(assignment: GroupAssignment, stats: DeliveryStats): OfferOutcome {
     const { message, terms } = assignment;
     const port = this.openPort;
     if (port?.mayRead?.(message.topicName) === false) return 'refused'; // another member may read it

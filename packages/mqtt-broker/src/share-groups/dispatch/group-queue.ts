@@ -1005,13 +1005,14 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const sentQoS = lowerQoS(message.qos, qos);
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
     const outcome = this.#deps.inboxes.offer(session, {
+      kind: 'group',
+      onDetach: 'return',
+      isShared: true,
       owner: item,
       message,
       terms: { qos, retainAsPublished, subscriptionIdentifiers },
       at,
-      onDetach: 'return',
       isBurst,
-      isShared: true,
       monitoring: this.#monitoringOf(item, sentQoS),
       queue: at !== undefined || !this.unlogged.has(message) ? this.#monitoring?.group : undefined,
     });

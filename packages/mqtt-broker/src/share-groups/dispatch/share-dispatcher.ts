@@ -3,7 +3,7 @@
 
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
-import { type Assignment, type DeadLetterWriter, NO_OWNER } from '../../sessions/delivery/delivery-interfaces.js';
+import { type DeadLetterWriter, type GroupAssignment, NO_OWNER } from '../../sessions/delivery/delivery-interfaces.js';
 import { checkExpiry } from '../../sessions/delivery/message-expiry.js';
 import { PacedWakeups } from '../../sessions/delivery/paced-wakeups.js';
 import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
@@ -124,7 +124,7 @@ export class ShareDispatcher {
    * Returns the writer for a QoS 2 message that a local session owns, if its group has a delivery limit. The session log
    * does not record the group, so after a restart or migration, the first matching group with a limit is assumed.
    */
-  deadLetterWriter(member: GroupMember, { message, owner, monitoring }: Assignment): DeadLetterWriter | undefined {
+  deadLetterWriter(member: GroupMember, { message, owner, monitoring }: GroupAssignment): DeadLetterWriter | undefined {
     const { groupsOf, groupsMatching, policies, deadLetter } = this.#deps;
     const groups = monitoring?.group
       ? [monitoring.group]

@@ -1,10 +1,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type {
-  Assignment,
   AssignmentOwner,
   ConnectionLoss,
   Exclusion,
+  GroupAssignment,
   Undelivered,
 } from '../../sessions/delivery/delivery-interfaces.js';
 import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
@@ -119,7 +119,7 @@ export class GroupMessage implements AssignmentOwner {
     this.#outcomes.settled(this, undelivered);
   }
 
-  returned(_assignment: Assignment, why?: ConnectionLoss | 'declined'): void {
+  returned(_assignment: GroupAssignment, why?: ConnectionLoss | 'declined'): void {
     this.#outcomes.returned(this, why === 'declined' ? undefined : why);
   }
 

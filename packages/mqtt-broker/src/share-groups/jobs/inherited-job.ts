@@ -8,22 +8,24 @@
 //      it, unless an earlier job of its key is repeated. It must then run again, after that job.
 
 import type {
-  Assignment,
   AssignmentOwner,
   ConnectionLoss,
   Exclusion,
+  GroupAssignment,
   Undelivered,
 } from '../../sessions/delivery/delivery-interfaces.js';
 import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { GroupName } from './share-groups.js';
 
-export type RunningJob = Pick<Assignment, 'message' | 'terms' | 'at' | 'monitoring'> & { readonly queue: GroupName };
+export type RunningJob = Pick<GroupAssignment, 'message' | 'terms' | 'at' | 'monitoring'> & {
+  readonly queue: GroupName;
+};
 
 /** Holds back the job's outcome until bind(). */
 export class InheritedJob implements AssignmentOwner {
   readonly member: GroupMember;
-  readonly assignment: Assignment & RunningJob;
+  readonly assignment: GroupAssignment & RunningJob;
   #owner: AssignmentOwner | undefined;
   #outcome: ((owner: AssignmentOwner) => void) | undefined;
 
@@ -31,7 +33,7 @@ export class InheritedJob implements AssignmentOwner {
 
   constructor(member: GroupMember, job: RunningJob) {
     this.member = member;
-    this.assignment = { ...job, owner: this, onDetach: 'return', isShared: true };
+    this.assignment = { ...job, kind: 'group', onDetach: 'return', isShared: true, owner: this };
   }
 
   get hasEnded(): boolean {
@@ -53,7 +55,7 @@ export class InheritedJob implements AssignmentOwner {
     this.#report((owner) => owner.settled(at, undelivered));
   }
 
-  returned(assignment: Assignment, why?: ConnectionLoss | 'declined'): void {
+  returned(assignment: GroupAssignment, why?: ConnectionLoss | 'declined'): void {
     this.#report((owner) => owner.returned(assignment, why));
   }
 

@@ -15,9 +15,9 @@ import { isRefusedMessage } from '../../access/reserved-topics.js';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { JOB_PROPERTIES, WORKER_CODES } from '../../protocol/worker-protocol.js';
 import {
-  type Assignment,
   type AssignmentOwner,
   type ConnectionLoss,
+  type GroupAssignment,
   handlerRejection,
   type OfferOutcome,
   rejectionText,
@@ -46,7 +46,7 @@ const UNREAD_MS_MAX = 60_000;
 /** A remote worker reports a timeout itself, so it is disconnected only if that report is overdue. */
 const WORKER_GRACE_MS = 5_000;
 
-type LossSnapshot = Omit<ConnectionLoss, 'isOldest'> & { readonly oldest: Assignment | undefined };
+type LossSnapshot = Omit<ConnectionLoss, 'isOldest'> & { readonly oldest: GroupAssignment | undefined };
 
 export class MemberInbox {
   readonly #consumer: Consumer;
@@ -54,20 +54,20 @@ export class MemberInbox {
   readonly #channel: ConsumerChannel | undefined;
   /** Distinguishes the member's connections to this broker. */
   connection: number;
-  readonly #waiting = new BoundedQueue<{ readonly assignment: Assignment; readonly isLocal: boolean }>(
+  readonly #waiting = new BoundedQueue<{ readonly assignment: GroupAssignment; readonly isLocal: boolean }>(
     Number.MAX_SAFE_INTEGER,
   );
   /** This broker's part of the queue. It gets a turn for each message of a peer that had to wait. */
   readonly #local = { turns: 0, messages: 0, bytes: 0 };
   /** The monitored messages in flight, and those of them with a timeout, oldest first. */
-  readonly #inflight = new Set<Assignment>();
-  readonly #timed = new Set<Assignment>();
+  readonly #inflight = new Set<GroupAssignment>();
+  readonly #timed = new Set<GroupAssignment>();
   /** The queued messages with a timeout, oldest first. */
-  readonly #timedWaiting = new Set<Assignment>();
+  readonly #timedWaiting = new Set<GroupAssignment>();
   readonly #suspects: SuspectIsolation;
   /** Set while a suspect waits for unmonitored messages. */
   #isolation: Timer | 'timed out' | undefined;
-  #oldest: { readonly assignment: Assignment; readonly dueMs: number } | undefined;
+  #oldest: { readonly assignment: GroupAssignment; readonly dueMs: number } | undefined;
   #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
   /** What was in flight when the connection began to end. */
   #loss: LossSnapshot | undefined;
@@ -101,7 +101,7 @@ export class MemberInbox {
   }
 
   /** Offers a message that this broker dispatches. */
-  offerLocal(assignment: Assignment): OfferOutcome {
+  offerLocal(assignment: GroupAssignment): OfferOutcome {
     const { message, terms } = assignment;
     if (lowerQoS(message.qos, terms.qos) === 0) return this.#consumer.take(assignment, this.#deps.stats);
     if (this.#isOpen && this.#mayJoin(assignment)) return this.#send(assignment);
@@ -117,7 +117,7 @@ export class MemberInbox {
   }
 
   /** Accepts a message that a peer dispatches. */
-  add(assignment: Assignment): void {
+  add(assignment: GroupAssignment): void {
     if (this.#waiting.length === 0 && this.#deliver(assignment, checkArrival) === 'taken') return;
     assignment.message.own();
     this.#local.turns = Math.min(this.#local.turns + 1, this.window);
@@ -149,7 +149,7 @@ export class MemberInbox {
   }
 
   /** An embedded worker times each job itself. An MQTT client cannot be told to give up one message. */
-  #hasTimeout({ monitoring }: Assignment): boolean {
+  #hasTimeout({ monitoring }: GroupAssignment): boolean {
     return (monitoring?.timeoutMs ?? 0) > 0 && this.#consumer.worker === undefined;
   }
 
@@ -157,14 +157,14 @@ export class MemberInbox {
     return this.#oldest !== undefined && this.#timed.size === 0;
   }
 
-  #push(assignment: Assignment, isLocal: boolean): void {
+  #push(assignment: GroupAssignment, isLocal: boolean): void {
     this.#waiting.push({ assignment, isLocal });
     if (!this.#hasTimeout(assignment)) return;
     this.#timedWaiting.add(assignment);
     if (this.#oldest === undefined) this.#timeOldest();
   }
 
-  #shift(): Assignment | undefined {
+  #shift(): GroupAssignment | undefined {
     const first = this.#waiting.shift();
     if (first?.isLocal) {
       this.#local.messages--;
@@ -177,7 +177,7 @@ export class MemberInbox {
     return first?.assignment;
   }
 
-  #mayJoin(assignment: Assignment): boolean {
+  #mayJoin(assignment: GroupAssignment): boolean {
     const batchMax = assignment.monitoring?.batchMax;
     if (this.#inflight.size >= this.#suspects.batchMax) return false;
     if (batchMax === undefined) return true;
@@ -201,7 +201,7 @@ export class MemberInbox {
     this.#isolation = undefined;
   }
 
-  #deliver(assignment: Assignment, check = checkExpiry): 'taken' | 'refused' {
+  #deliver(assignment: GroupAssignment, check = checkExpiry): 'taken' | 'refused' {
     const { clock, stats } = this.#deps;
     const { message, owner, at } = assignment;
     const consumer = this.#consumer;
@@ -220,7 +220,7 @@ export class MemberInbox {
     return 'taken';
   }
 
-  #send(assignment: Assignment): OfferOutcome {
+  #send(assignment: GroupAssignment): OfferOutcome {
     const { monitoring } = assignment;
     const { stats } = this.#deps;
     if (monitoring === undefined) return this.#consumer.take(assignment, stats);
@@ -240,7 +240,7 @@ export class MemberInbox {
   }
 
   /** They come last, so that a worker can tell them from a publisher's properties of the same names. */
-  #withJobProperties({ message, at, monitoring }: Assignment): OutgoingMessage {
+  #withJobProperties({ message, at, monitoring }: GroupAssignment): OutgoingMessage {
     const isWorker = this.#channel?.remoteWorker !== undefined && message.qos > 0;
     if (monitoring === undefined || !(isWorker || monitoring.addsProperties)) return message;
     const { jobId = this.#deps.jobIds.of(message, at), failures = 0, timeoutMs } = monitoring;
@@ -260,7 +260,7 @@ export class MemberInbox {
     return handlerRejection(code === WORKER_CODES.permanent ? 'permanent' : 'retryable', text);
   }
 
-  #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
+  #monitor(assignment: GroupAssignment, mayBeAlone: boolean): AssignmentOwner {
     const { owner } = assignment;
     const fail = (): ConnectionLoss | undefined => {
       const by = this.#channel?.closeCause;
@@ -295,7 +295,7 @@ export class MemberInbox {
     return this.#loss;
   }
 
-  #forget(assignment: Assignment): void {
+  #forget(assignment: GroupAssignment): void {
     this.#inflight.delete(assignment);
     if (assignment.monitoring?.batchMax !== undefined) this.#suspects.onEnded(assignment);
     this.#timed.delete(assignment);

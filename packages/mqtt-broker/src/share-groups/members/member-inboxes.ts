@@ -1,4 +1,4 @@
-import type { Assignment, OfferOutcome } from '../../sessions/delivery/delivery-interfaces.js';
+import type { GroupAssignment, OfferOutcome } from '../../sessions/delivery/delivery-interfaces.js';
 import { type Consumer, type GroupMember, isConsumer } from '../../sessions/delivery/share-group-member.js';
 import { MemberInbox, type MemberInboxDeps } from './member-inbox.js';
 
@@ -32,7 +32,7 @@ export class MemberInboxes {
   }
 
   /** Offers a message that this broker dispatches to a local or remote member. */
-  offer(member: GroupMember, assignment: Assignment): OfferOutcome {
+  offer(member: GroupMember, assignment: GroupAssignment): OfferOutcome {
     const inbox = assignment.monitoring && isConsumer(member) ? this.open(member) : this.#find(member);
     return inbox === undefined ? member.take(assignment, this.#deps.stats) : inbox.offerLocal(assignment);
   }

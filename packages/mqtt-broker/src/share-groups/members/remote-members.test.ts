@@ -5,7 +5,7 @@ import { FrameType } from '../../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../../cluster/peer-connection.js';
 import { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
-import type { Assignment } from '../../sessions/delivery/delivery-interfaces.js';
+import type { GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
 import { JobMemory } from '../jobs/job-memory.js';
 import { RemoteMembers } from './remote-members.js';
@@ -94,7 +94,10 @@ it('assigns a client no more than its capacity, and reclaims messages that its b
     sendVolatile: (frame: Buffer) => volatile.push(frame),
   } as unknown as PeerConnection; // a partial stub
   const events: string[] = [];
-  const offer = (payload: string, qos: QoS = 1): Assignment => ({
+  const offer = (payload: string, qos: QoS = 1): GroupAssignment => ({
+    kind: 'group',
+    onDetach: 'return',
+    isShared: true,
     message: new OutgoingMessage(
       {
         topicName: `a/${payload}`,
@@ -115,7 +118,6 @@ it('assigns a client no more than its capacity, and reclaims messages that its b
       settled: (at) => events.push(`settled ${at?.offset}`),
       returned: ({ message }) => events.push(`returned ${message.payload.toString()}`),
     },
-    onDetach: 'return',
   });
 
   const broker = new RemoteMembers(

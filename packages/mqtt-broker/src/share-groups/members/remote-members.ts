@@ -9,7 +9,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../../cluster/peer-connection.js';
-import type { Assignment, OfferOutcome } from '../../sessions/delivery/delivery-interfaces.js';
+import type { GroupAssignment, OfferOutcome } from '../../sessions/delivery/delivery-interfaces.js';
 import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
 import type { GroupMember, WorkerTraits } from '../../sessions/delivery/share-group-member.js';
 import { InheritedJob, type RunningJob } from '../jobs/inherited-job.js';
@@ -26,7 +26,7 @@ import {
 
 interface Forwarding {
   readonly member: RemoteMember;
-  readonly assignment: Assignment;
+  readonly assignment: GroupAssignment;
 }
 
 /** Maximum number of unauthorized topics cached per client, so that their messages are not offered again. */
@@ -86,7 +86,7 @@ export class RemoteMembers {
     if (groups.size === 0) this.#members.delete(clientId);
   }
 
-  forward(member: RemoteMember, assignment: Assignment): void {
+  forward(member: RemoteMember, assignment: GroupAssignment): void {
     assert(this.state !== 'ended', 'messages must not be forwarded to a stopped broker');
     const { message, terms, at, monitoring } = assignment;
     const { clientId, connection } = member;
@@ -190,7 +190,7 @@ export class RemoteMembers {
   }
 }
 
-export function reportOutcome(assignment: Assignment, clientId: string, outcome: ForwardOutcome): void {
+export function reportOutcome(assignment: GroupAssignment, clientId: string, outcome: ForwardOutcome): void {
   const { owner, at } = assignment;
   if (outcome === 'transferred') owner.transferred?.();
   else if (outcome === 'done') owner.settled(at);
@@ -235,7 +235,7 @@ export class RemoteMember implements GroupMember {
     return this.unconfirmedBytes <= bytesMax && jobMemory.admits(this.heldBytes);
   }
 
-  take(assignment: Assignment): OfferOutcome {
+  take(assignment: GroupAssignment): OfferOutcome {
     const { message, terms } = assignment;
     const isAcknowledged = lowerQoS(message.qos, terms.qos) > 0;
     if (this.#declined?.has(message.topicName) || !(isAcknowledged ? this.canTakeMessage : this.isConnected))

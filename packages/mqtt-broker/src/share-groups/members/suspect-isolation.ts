@@ -2,7 +2,7 @@
 // lost its connection. It is redelivered with few other messages, so that the next lost connection narrows down the
 // cause.
 //
-// An Assignment is a message given to a member. That of a suspect has two limits in its `monitoring` field: `batchMax`,
+// A GroupAssignment is a message given to a member. That of a suspect has two limits in its `monitoring` field: `batchMax`,
 // the most messages that the member may have in flight including the suspect, and `isolationMs`.
 //
 //   - A suspect waits until the member has fewer than `batchMax` messages in flight. While the suspect is in flight,
@@ -13,7 +13,7 @@
 //     suspect that is sent beside too many such jobs cannot be singled out anyway, so it does not limit the member.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { Assignment } from '../../sessions/delivery/delivery-interfaces.js';
+import type { GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
@@ -23,11 +23,11 @@ export class SuspectIsolation {
   readonly #clock: Clock;
   readonly #onExpired: () => void;
   /** The suspects in flight that keep other messages out, each with the end of its isolation. */
-  readonly #isolatedUntilMs = new Map<Assignment, number>();
+  readonly #isolatedUntilMs = new Map<GroupAssignment, number>();
   /** The suspect that is sent next. */
-  #next: { readonly suspect: Assignment; readonly untilMs: number } | undefined;
+  #next: { readonly suspect: GroupAssignment; readonly untilMs: number } | undefined;
   /** Since when each message in flight has held up others. */
-  readonly #awaitedSinceMs = new WeakMap<Assignment, number>();
+  readonly #awaitedSinceMs = new WeakMap<GroupAssignment, number>();
   #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
 
   constructor(clock: Clock, onExpired: () => void) {
@@ -39,7 +39,7 @@ export class SuspectIsolation {
    * Makes this the next suspect to send, starts or continues its wait, and returns whether it may be sent beside these
    * messages. Sets a timer that calls `onExpired` when the wait for one of them runs out.
    */
-  admits(suspect: Assignment, inflight: Iterable<Assignment>): boolean {
+  admits(suspect: GroupAssignment, inflight: Iterable<GroupAssignment>): boolean {
     // Without `batchMax`, the message waits for nothing. Without `isolationMs`, its wait has no time limit.
     const { batchMax = UNLIMITED, isolationMs = UNLIMITED } = suspect.monitoring ?? {};
     const nowMs = this.#clock.now();
@@ -56,7 +56,7 @@ export class SuspectIsolation {
   }
 
   /** `inflight` is the number of the member's messages in flight, including this one. */
-  onSent(assignment: Assignment, inflight: number): void {
+  onSent(assignment: GroupAssignment, inflight: number): void {
     if (this.#next?.suspect !== assignment) return;
     // Without `batchMax`, the message is never isolated. Without `isolationMs`, it is not backdated below.
     const { batchMax = 0, isolationMs = 0 } = assignment.monitoring ?? {};
@@ -68,7 +68,7 @@ export class SuspectIsolation {
     this.#update();
   }
 
-  onEnded(assignment: Assignment): void {
+  onEnded(assignment: GroupAssignment): void {
     if (this.#isolatedUntilMs.delete(assignment)) this.#update();
   }
 
