@@ -267,14 +267,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
     assert(!this.#unacknowledged.has(offset), 'a message must be dispatched only once');
     assert(offset >= (this.position ?? 0), 'an offset must not precede the position');
     this.#unacknowledged.add(offset);
-    return {
-      kind: 'replay',
-      onDetach: 'keep',
-      owner: this,
-      message,
-      terms: this.terms,
-      at: { shard: this.shard, offset },
-    };
+    return { kind: 'replay', owner: this, message, terms: this.terms, at: { shard: this.shard, offset } };
   }
 
   /** Cancels an assignment that the client could not accept. */

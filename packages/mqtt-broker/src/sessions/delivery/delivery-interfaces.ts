@@ -123,8 +123,6 @@ export type Assignment = GroupAssignment | ReplayAssignment;
  */
 export interface GroupAssignment {
   readonly kind: 'group';
-  readonly onDetach: 'return' | 'keep';
-  readonly isShared?: boolean;
   readonly owner: AssignmentOwner;
   readonly message: OutgoingMessage;
   readonly terms: SubscriptionGrant;
@@ -146,8 +144,6 @@ export interface GroupAssignment {
  */
 export interface ReplayAssignment {
   readonly kind: 'replay';
-  readonly onDetach: 'return' | 'keep';
-  readonly isShared?: boolean;
   readonly owner: AssignmentOwner;
   readonly message: OutgoingMessage;
   readonly terms: SubscriptionGrant;

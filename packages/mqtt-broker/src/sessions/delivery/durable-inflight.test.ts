@@ -28,14 +28,7 @@ it('a large payload does not retain its page while it waits for the session log 
   const unsent = frameOf();
   const inflight = new DurableInflight(deps, { deliveries: [], done: [], nextPacketId: 1 });
   // a partial stub
-  const entry = {
-    packetId: 1,
-    qos: 2,
-    kind: 'subscription',
-    source: 'own',
-    at: { shard: 0, offset: 0 },
-    stage: 'unsent',
-  } as Inflight;
+  const entry = { packetId: 1, qos: 2, kind: 'subscription', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight;
   inflight.add(entry);
   expect(inflight.enqueue(entry, unsent)).toBe('later');
   const written: Buffer[] = [];

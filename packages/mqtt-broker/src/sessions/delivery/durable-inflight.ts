@@ -27,7 +27,6 @@ import type {
   SubscriptionGrant,
 } from './delivery-interfaces.js';
 import {
-  assertKind,
   awaitsResend,
   type DeadLetterCandidate,
   type Inflight,
@@ -39,13 +38,7 @@ import {
 } from './inflight.js';
 import { PacketIdAllocator } from './packet-id-allocator.js';
 import { PacketIdState, type PacketIds } from './packet-id-table.js';
-import {
-  fromLoggedPosition,
-  type LoggedPosition,
-  loggedSource,
-  NO_POSITION,
-  toLoggedPosition,
-} from './qos2-log-position-codec.js';
+import { fromLoggedPosition, type LoggedPosition, NO_POSITION, toLoggedPosition } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import type { ReplayProgress, SavedDelivery, SavedInflight } from './saved-inflight.js';
 
@@ -139,19 +132,15 @@ export class DurableInflight implements PacketIds {
     for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
       const { kind, at } = fromLoggedPosition(logged);
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
-      this.#restore({ packetId, qos, kind, at, stage }, loggedSource(logged));
+      this.#restore({ packetId, qos, kind, at, stage });
     }
     if (from.saved !== undefined) this.#restoreSaved(from.saved);
   }
 
-  #restore(
-    { packetId, qos, kind, at, stage }: Pick<Inflight, 'packetId' | 'qos' | 'kind' | 'at' | 'stage'>,
-    source: Inflight['source'],
-  ): Inflight {
+  #restore({ packetId, qos, kind, at, stage }: Pick<Inflight, 'packetId' | 'qos' | 'kind' | 'at' | 'stage'>): Inflight {
     const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
     // The compiler cannot see that `kind` and `at` belong together.
-    const entry = { packetId, qos, kind, at, source, ...unknown, stage, step: 'fine', isRestored: true } as Inflight;
-    assertKind(entry);
+    const entry = { packetId, qos, kind, at, ...unknown, stage, step: 'fine', isRestored: true } as Inflight;
     this.#entries.set(packetId, entry);
     if (entry.kind === 'subscription') this.#restored.add(entry.at);
     return entry;
@@ -160,10 +149,7 @@ export class DurableInflight implements PacketIds {
   #restoreSaved({ skippedIds, deliveries, order }: SavedInflight): void {
     for (const packetId of skippedIds) this.#ids.release(packetId, order.length + skippedIds.length);
     for (const { packetId, at, replay } of deliveries) {
-      const entry = this.#restore(
-        { packetId, qos: 1, kind: replay ? 'replay' : 'subscription', at, stage: 'sent' },
-        replay ? 'replay' : 'own',
-      );
+      const entry = this.#restore({ packetId, qos: 1, kind: replay ? 'replay' : 'subscription', at, stage: 'sent' });
       if (typeof replay !== 'object') continue;
       const { subscription, position } = replay;
       this.#ofReplays ??= new Map();
@@ -237,7 +223,6 @@ export class DurableInflight implements PacketIds {
   /** Returns the entries in the order of their resends. Whatever this broker has sent precedes the restored ones. */
   inResendOrder(): Inflight[] {
     const all = [...this.#entries.values()];
-    all.forEach(assertKind);
     return [...all.filter((entry) => !awaitsResend(entry)), ...all.filter(awaitsResend)];
   }
 
@@ -265,7 +250,6 @@ export class DurableInflight implements PacketIds {
   }
 
   #moveToEnd(entry: Inflight): void {
-    assertKind(entry);
     this.#entries.delete(entry.packetId);
     this.#entries.set(entry.packetId, entry);
   }
@@ -286,7 +270,6 @@ export class DurableInflight implements PacketIds {
   }
 
   add(entry: Inflight): void {
-    assertKind(entry);
     const before = this.#entries.size;
     this.#entries.set(entry.packetId, entry);
     assert(this.#entries.size > before, 'an in-flight packet id must be unique');
@@ -395,7 +378,6 @@ export class DurableInflight implements PacketIds {
   remove(packetId: number): Inflight | undefined {
     const entry = this.#entries.get(packetId);
     if (entry === undefined) return undefined;
-    assertKind(entry);
     this.#entries.delete(packetId);
     this.#ids.release(packetId);
     this.assignedBytes -= leasedBytesOf(entry);
@@ -417,14 +399,7 @@ export class DurableInflight implements PacketIds {
       const { packetId, qos } = entry;
       this.remove(packetId);
       if (qos === 1) continue;
-      this.#entries.set(packetId, {
-        ...entry,
-        kind: 'direct',
-        at: undefined,
-        stage: 'released',
-        source: 'other',
-        step: 'fine',
-      });
+      this.#entries.set(packetId, { ...entry, kind: 'direct', at: undefined, stage: 'released', step: 'fine' });
     }
   }
 

@@ -1,7 +1,6 @@
 // The kinds of messages that a persistent session has in flight. The kind says where a message came from, and so who
 // learns of its acknowledgement, and who sends it again after a crash (../README.md).
 
-import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type {
@@ -15,7 +14,6 @@ import type {
 } from './delivery-interfaces.js';
 
 interface Handshake {
-  readonly source: 'own' | 'group' | 'replay' | 'other';
   readonly packetId: number;
   readonly qos: 1 | 2;
   /** Undefined if a resend reads it from the log. */
@@ -122,22 +120,3 @@ export const awaitsResend = ({ isRestored, stage }: Inflight): boolean => isRest
 
 /** After PUBREC, the client has the message. */
 export const isUnreceived = ({ stage }: Inflight): boolean => stage === 'unsent' || stage === 'sent';
-
-export function assertKindOfAssignment({ kind, onDetach, isShared }: Assignment): void {
-  assert((kind === 'group') === (onDetach === 'return'), 'the kind must agree with onDetach');
-  assert((kind === 'group') === (isShared === true), 'the kind must agree with isShared');
-}
-
-export function assertKind(entry: Inflight): void {
-  const { kind, source, at, terms, assignment, isRestored } = entry;
-  const agrees = (byKind: boolean, byFlags: boolean): void =>
-    assert(byKind === byFlags, `the kind ${kind} must agree with the source ${source}`);
-  agrees(kind === 'subscription', source === 'own' && at !== undefined);
-  agrees(kind === 'direct', at === undefined && assignment === undefined);
-  agrees(kind === 'replay', source === 'replay');
-  agrees(kind === 'restoredAssignment', source === 'group' && terms === undefined);
-  agrees(kind === 'restoredAssignment', source === 'group' && isRestored !== undefined);
-  agrees(mayNeedDeadLetter(entry), source === 'group');
-  agrees(at === undefined, source === 'other');
-  if (assignment !== undefined) assertKindOfAssignment(assignment);
-}

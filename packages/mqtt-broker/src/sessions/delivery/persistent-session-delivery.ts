@@ -737,11 +737,6 @@ export class PersistentSessionDelivery
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     const entry = this.#inflight.remove(packetId);
     const owner = entry && ownerOf(entry);
-    if (entry && isFailure(reason))
-      assert(
-        isAwaitedByGroup(entry) === (openAssignmentOf(entry)?.isShared === true),
-        'the kind must agree with isShared',
-      );
     if (isFailure(reason) && entry !== undefined && !isAwaitedByGroup(entry)) {
       const isExact = entry.kind === 'subscription' ? this.#discard(entry.at) : !owner?.mayRepeat?.(entry.at);
       if (!entry.isDropped) this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected', isExact });
@@ -772,8 +767,6 @@ export class PersistentSessionDelivery
       packetId,
       qos,
       kind,
-      source:
-        at === undefined ? 'other' : assignment ? { return: 'group', keep: 'replay' }[assignment.onDetach] : 'own',
       at,
       message: kind === 'subscription' ? undefined : message,
       topicName,
@@ -931,15 +924,7 @@ export class PersistentSessionDelivery
   /** Keeps a resent message in memory if its rejection would need a dead letter. Its group no longer awaits it. */
   #monitorResend(entry: Readonly<DeadLetterCandidate>, message: OutgoingMessage, terms: SubscriptionGrant): void {
     const { at, monitoring, monitored } = entry;
-    const resent: GroupAssignment = {
-      kind: 'group',
-      onDetach: 'keep',
-      owner: NO_OWNER,
-      message,
-      terms,
-      at,
-      monitoring,
-    };
+    const resent: GroupAssignment = { kind: 'group', owner: NO_OWNER, message, terms, at, monitoring };
     if (monitored !== undefined || !this.#deps.deadLetterWriter(resent)) return;
     message.own();
     this.#inflight.monitor(entry, resent);

@@ -38,8 +38,3 @@ export function fromLoggedPosition({ shard, offset }: LoggedPosition): DecodedPo
   if ((shard & ASSIGNED) === 0) return { kind: 'subscription', at: { shard, offset } };
   return { kind: 'restoredAssignment', at: { shard: shard & ~ASSIGNED, offset } };
 }
-
-export function loggedSource({ shard }: LoggedPosition): Inflight['source'] {
-  if (shard === NO_POSITION.shard) return 'other';
-  return (shard & ASSIGNED) === 0 ? 'own' : 'group';
-}

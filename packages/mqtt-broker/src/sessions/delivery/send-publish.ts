@@ -8,7 +8,6 @@ import type { StoredAt } from '../../storage/log/message-position.js';
 import type { Assignment, Exclusion, GroupAssignment, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './effective-qos.js';
-import { assertKindOfAssignment } from './inflight.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 /** A message and its delivery options for one client. */
@@ -43,7 +42,6 @@ export function sendPublish<Sent extends Sending>(
   handshakes?: Handshakes<Sent>,
 ): SendOutcome {
   const { terms } = sending;
-  if (sending.assignment) assertKindOfAssignment(sending.assignment);
   const message = hasDeliveryChecks(port) ? applyDeliveryChecks(port, sending, stats) : sending.message;
   if (message === undefined) return 'withheld';
   const qos = lowerQoS(message.qos, terms.qos);

@@ -1006,8 +1006,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
     const outcome = this.#deps.inboxes.offer(session, {
       kind: 'group',
-      onDetach: 'return',
-      isShared: true,
       owner: item,
       message,
       terms: { qos, retainAsPublished, subscriptionIdentifiers },

@@ -33,7 +33,7 @@ export class InheritedJob implements AssignmentOwner {
 
   constructor(member: GroupMember, job: RunningJob) {
     this.member = member;
-    this.assignment = { ...job, kind: 'group', onDetach: 'return', isShared: true, owner: this };
+    this.assignment = { ...job, kind: 'group', owner: this };
   }
 
   get hasEnded(): boolean {

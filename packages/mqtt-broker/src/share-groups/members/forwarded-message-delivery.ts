@@ -74,16 +74,7 @@ export class ForwardedMessageDelivery {
     const consumer = consumerOf(clientId);
     const session = consumer instanceof Session ? consumer : undefined;
     if (number === 0) {
-      const burst = {
-        kind: 'group',
-        onDetach: 'return',
-        isShared: true,
-        owner: NO_OWNER,
-        message,
-        terms,
-        at,
-        isBurst: true,
-      } as const;
+      const burst = { kind: 'group', owner: NO_OWNER, message, terms, at, isBurst: true } as const;
       if (consumer?.isMemberFor(message) && consumer.take(burst, stats) === 'refused')
         stats.onCongested(session?.openPort?.writeBuffer.burstRefusal, { client: clientId, topic: message.topicName });
       return;
@@ -100,17 +91,7 @@ export class ForwardedMessageDelivery {
     const open: OpenAssignment = { consumer, job, answer, queue: monitoring?.group, handover: undefined };
     if (monitoring !== undefined && qos === 1) this.#track(open, from, number);
     const owner = this.#ownerFor(session?.durable, qos, (outcome) => open.answer(outcome), monitoring !== undefined);
-    inbox.add({
-      kind: 'group',
-      onDetach: 'return',
-      isShared: true,
-      owner,
-      message,
-      terms,
-      at,
-      isBurst: false,
-      monitoring,
-    });
+    inbox.add({ kind: 'group', owner, message, terms, at, isBurst: false, monitoring });
   }
 
   /** Errors: TypeError, SyntaxError. */

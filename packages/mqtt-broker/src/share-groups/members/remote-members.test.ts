@@ -96,8 +96,6 @@ it('assigns a client no more than its capacity, and reclaims messages that its b
   const events: string[] = [];
   const offer = (payload: string, qos: QoS = 1): GroupAssignment => ({
     kind: 'group',
-    onDetach: 'return',
-    isShared: true,
     message: new OutgoingMessage(
       {
         topicName: `a/${payload}`,
