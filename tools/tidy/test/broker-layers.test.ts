@@ -9,7 +9,7 @@ it("the broker's DESIGN.md lists its directories in the order that the linter en
   const enforced = rules.flatMap(({ name }) => (name.startsWith(RULE_PREFIX) ? name.slice(RULE_PREFIX.length) : []));
   const design = readFileSync(new URL('../../../packages/mqtt-broker/DESIGN.md', import.meta.url), 'utf8');
   const section = design.split(/^## /m).find((text) => text.startsWith('Directories')) ?? '';
-  const listed = Array.from(section.matchAll(/^\| `([\w/-]+)` \|/gm), ([, name]) => name);
+  const listed = Array.from(section.matchAll(/^\| \[?`([\w/-]+)`/gm), ([, name]) => name);
   expect(enforced).toContain('protocol');
   expect(listed).toEqual(enforced);
 });

@@ -1,4 +1,4 @@
-// Quotas: what they delay and refuse, and the invariants in DESIGN.md.
+// Quotas: what they delay and refuse, and the invariants in src/limits/README.md.
 
 import { describe, expect, it, jest } from '@jest/globals';
 import { KiB } from '@robustmq/stdx/byte-size';

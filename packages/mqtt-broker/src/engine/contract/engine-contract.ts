@@ -5,7 +5,8 @@
 //
 // One object, the SessionPacketHandler, joins the two. Each side sees it through a narrow interface:
 //   Connection → LinkToSession → SessionPacketHandler → SessionPort → Connection
-// publish/ and session/ see it as a LinkToClient; delivery/ sees it as a DeliveryLink and a PausablePublisher.
+// publishing/ and sessions/state/ see it as a LinkToClient; sessions/delivery/ sees it as a DeliveryLink and a
+// PausablePublisher.
 //
 // Responsibilities:
 //   - The connection resolves inbound topic aliases, checks sizes and rates, and authorizes requests. It calls the link
