@@ -2,9 +2,9 @@
 
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
-import type { AddressInfo } from 'node:net';
-import { type ConnectionOptions, connect, createServer } from 'node:tls';
-import { beforeAll, describe, expect, it } from '@jest/globals';
+import { type AddressInfo, connect as connectTcp } from 'node:net';
+import { type ConnectionOptions, connect, createServer, Server, TLSSocket } from 'node:tls';
+import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -366,4 +366,86 @@ it('A connection ends when an intermediate CA that only its client has is listed
   await publish();
   await broker.reconfigure({ rules: [], limits: {} });
   expect(await ended).toBe(0x98);
+});
+
+describe('On a runtime without the private internals of TLS', () => {
+  afterEach(() => void jest.restoreAllMocks());
+
+  /** Lets `change` alter the server's socket before the listeners of the events run. */
+  function alter(events: readonly string[], change: (socket: TLSSocket) => void): void {
+    const { emit } = Server.prototype;
+    jest.spyOn(Server.prototype, 'emit').mockImplementation(function (this: Server, ...values: unknown[]) {
+      if (events.includes(String(values[0]))) for (const one of values) if (one instanceof TLSSocket) change(one);
+      return Reflect.apply(emit, this, values);
+    });
+  }
+  const hideParent = () => alter(['keylog', 'secureConnection'], (socket) => Reflect.set(socket, '_parent', null));
+
+  async function start(listener: { kind?: 'wss'; tls?: TlsOptions; proxyProtocol?: string[] } = {}) {
+    await writeLists(inDays(9));
+    const notes = noting();
+    const names: unknown[] = [];
+    const broker = await createBroker({
+      logger: notes.logger,
+      auth: { anonymous: 'everywhere' },
+      hooks: { onConnect: ({ peer }) => void names.push(peer.certificate?.commonName) },
+      listeners: [
+        { kind: 'tls', host: '127.0.0.1', port: 0, tls: { ...tls, clientCertificate: 'optional' }, ...listener },
+      ],
+    });
+    return { ...notes, names, port: broker.addresses[0]?.port ?? 0, [Symbol.asyncDispose]: () => broker.close() };
+  }
+
+  it('without _parent, a certificate that could not be revoked later is refused', async () => {
+    await using rig = await start();
+    hideParent();
+    expect([await knock(rig.port, good), await knock(rig.port, {})]).toEqual(['refused', 'let in']);
+    await rig.said(/this runtime hides the TCP socket/);
+  });
+
+  it('without _parent, a listener that needs no TCP socket admits certificates', async () => {
+    const { crl: _, ...withoutLists } = tls;
+    await using rig = await start({ tls: { ...withoutLists, clientCertificate: 'required' } });
+    hideParent();
+    expect([await knock(rig.port, good), rig.names]).toEqual(['let in', ['good']]);
+  });
+
+  it('without _parent, a client is not admitted under the address of its proxy', async () => {
+    await using rig = await start({ proxyProtocol: ['127.0.0.1'] });
+    const proxied = async () => {
+      const socket = connectTcp(rig.port, '127.0.0.1');
+      await new Promise((resolve) => socket.write('PROXY TCP4 192.0.2.1 192.0.2.2 1000 8883\r\n', resolve));
+      return await knock(rig.port, { socket });
+    };
+    expect(await proxied()).toBe('let in');
+    hideParent();
+    expect(await proxied()).toBe('refused');
+  });
+
+  it('without the event secure, a client keeps the certificate that was verified', async () => {
+    await using rig = await start({ kind: 'wss' });
+    jest.spyOn(TLSSocket.prototype, 'prependOnceListener').mockReturnThis();
+    alter(['upgrade'], (socket) => {
+      const renegotiated = { ...socket.getPeerCertificate(), subject: { CN: 'admin' } };
+      Reflect.set(socket, 'getPeerCertificate', () => renegotiated);
+    });
+    const options = { ...Object(good), rejectUnauthorized: false, reconnectPeriod: 0 };
+    await (await mqtt.connectAsync(`wss://127.0.0.1:${rig.port}`, options)).endAsync();
+    expect(rig.names).toEqual(['good']);
+  });
+
+  it('if authorized cannot be overwritten, a resumed session with an expired certificate is refused', async () => {
+    await using rig = await start();
+    alter(['keylog', 'secureConnection'], (socket) => {
+      if (!socket.authorized) return void Reflect.set(socket, 'isSessionReused', () => true);
+      const expired = { ...socket.getPeerCertificate(), valid_to: inDays(-1).toUTCString() };
+      Object.defineProperties(socket, {
+        getPeerCertificate: { value: () => expired },
+        authorized: { get: () => true, set: () => {} },
+        authorizationError: { get: () => null, set: () => {} },
+      });
+    });
+    expect(await knock(rig.port, good)).toBe('refused');
+    await rig.said(/its TLS certificate has expired/);
+  });
 });

@@ -7,6 +7,7 @@ import { certificateIdOf } from '@robustmq/stdx/revocation-lists';
 import type { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
 import type { Handshake } from './lockout-detector.js';
 import { acceptedSocketOf } from './socket-acceptor.js';
+import { refusedHandshakes } from './tls-handshake-errors.js';
 import type { ListsInForce, PeerCertificate, VerifiedChain } from './transport.js';
 
 /** The files with which OpenSSL verifies a handshake: those in use when it began. */
@@ -25,13 +26,32 @@ interface Observer {
   readonly onHandshake: (handshake: Handshake) => void;
 }
 
-/** The state of each handshake by TCP socket, until the client is accepted. `presented` is the client's certificate. */
-const handshakes = new WeakMap<
-  Socket,
-  { readonly verifier: Verifier; isObserved?: boolean; presented?: Presented | undefined }
->();
+interface HandshakeState {
+  readonly verifier: Verifier;
+  isObserved?: boolean;
+  /** The client's certificate. */
+  presented?: Presented | undefined;
+}
+
+type CertificateVerdict = PeerCertificate | 'untrusted' | undefined;
+
+/** The state of each running handshake, by TCP socket. */
+const handshakes = new WeakMap<Socket, HandshakeState>();
+/** The result of each completed handshake, until the client is accepted. */
+const verdicts = new WeakMap<TLSSocket, CertificateVerdict>();
 
 export function observeHandshakes(server: Server, { clock, verifier, onHandshake }: Observer): void {
+  // Access is decided in this documented event. The undocumented `secure` serves only to detect lockouts.
+  server.prependListener('secureConnection', (socket) => {
+    const accepted = acceptedSocketOf(socket) ?? socket;
+    const state = handshakes.get(accepted);
+    handshakes.delete(accepted);
+    const verdict = verdictOn(socket, state, clock);
+    verdicts.set(socket, verdict);
+    // Without the lists that have verified it, a later revocation could not disconnect the client.
+    if (state === undefined && typeof verdict === 'object' && verifier().checksRevocation)
+      refusedHandshakes.set(socket, 'TCP_SOCKET_UNKNOWN');
+  });
   server.prependListener('connection', (socket: Socket) => handshakes.set(socket, { verifier: verifier() }));
   // Node destroys a refused socket, with its certificate, before it reports it. Only this event always has it earlier.
   server.on('keylog', (_secret, socket) => {
@@ -60,16 +80,23 @@ function outcomeOf(socket: TLSSocket, presented: Presented, verifier: Verifier, 
 }
 
 /** Returns the names in the client's certificate, undefined if it presented none, or `untrusted`. */
-export function peerCertificateOf(socket: TLSSocket, clock: Clock): PeerCertificate | 'untrusted' | undefined {
-  const accepted = acceptedSocketOf(socket) ?? socket;
-  const { verifier, presented = presentedBy(socket) } = handshakes.get(accepted) ?? {};
-  handshakes.delete(accepted);
+export function peerCertificateOf(socket: TLSSocket, clock: Clock): CertificateVerdict {
+  // The handshakes of an application's own server are not observed.
+  const verdict = verdicts.has(socket) ? verdicts.get(socket) : verdictOn(socket, undefined, clock);
+  verdicts.delete(socket);
+  // After a renegotiation, `authorized` may refer to another certificate.
+  return verdict !== undefined && socket.authorizationError ? 'untrusted' : verdict;
+}
+
+function verdictOn(socket: TLSSocket, state: HandshakeState | undefined, clock: Clock): CertificateVerdict {
+  const { verifier, presented = presentedBy(socket) } = state ?? {};
   if (presented === undefined) return undefined;
   // OpenSSL does not verify the certificate of a resumed session.
-  if (socket.isSessionReused() && hasExpired(presented, clock))
-    Object.assign(socket, { authorized: false, authorizationError: 'CERT_HAS_EXPIRED' });
-  // After a renegotiation, `authorized` may refer to another certificate.
-  if (!socket.authorized || socket.authorizationError) return 'untrusted';
+  if (socket.isSessionReused() && hasExpired(presented, clock)) {
+    refusedHandshakes.set(socket, 'CERT_HAS_EXPIRED');
+    return 'untrusted';
+  }
+  if (!socket.authorized) return 'untrusted';
   const commonName: unknown = presented.subject?.CN; // an array if there are several; then none is used
   return {
     commonName: typeof commonName === 'string' ? commonName : undefined,

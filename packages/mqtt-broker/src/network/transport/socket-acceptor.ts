@@ -26,6 +26,7 @@ import { holdSocket, ignoreError } from './hold-socket.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { listeningSocketOf } from './listening-socket.js';
 import { SlowHandshakes } from './slow-handshakes.js';
+import { refusedHandshakes } from './tls-handshake-errors.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import type { TrustedAddressSet } from './trusted-address-set.js';
 
@@ -132,9 +133,14 @@ export class SocketAcceptor {
   }
 
   #tlsHandOver(inner: TlsServer): (socket: Socket) => void {
-    const { clock, timeoutMs } = this.#options;
+    const { clock, timeoutMs, trusted } = this.#options;
     const onRefused = this.#onRefused;
     const slow = new SlowHandshakes({ clock, timeoutMs, onRefused });
+    // Without its PROXY header, a client would be judged by the address of the proxy.
+    inner.prependListener('secureConnection', (socket) => {
+      if (acceptedSocketOf(socket) === undefined && trusted.has(plainAddress(socket.remoteAddress)))
+        refusedHandshakes.set(socket, 'TCP_SOCKET_UNKNOWN');
+    });
     inner.on('secureConnection', (socket) => slow.onFinished(acceptedSocketOf(socket) ?? socket));
     const start = (socket: Socket): void => {
       slow.onStarted(socket);

@@ -8,7 +8,7 @@ import { pskIdentityOf } from './pre-shared-keys.js';
 import { handshakeTimeoutMs } from './slow-handshakes.js';
 import { closed, type Servers } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
-import { logHandshakeFailure, logUntrusted } from './tls-handshake-errors.js';
+import { logHandshakeFailure, logUntrusted, refusedHandshakes } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
@@ -62,12 +62,13 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
   return server;
 }
 
-/** Returns the peer with its certificate or PSK identity, or undefined if its certificate is untrusted. */
+/** Returns the peer with its certificate or PSK identity, or undefined if it cannot be trusted. */
 export function withCertificate(
   peer: PeerAddress,
   socket: TLSSocket,
   { clock }: Pick<ListenDeps, 'clock'>,
 ): PeerAddress | undefined {
+  if (refusedHandshakes.has(socket)) return undefined;
   const pskIdentity = pskIdentityOf(socket);
   if (pskIdentity !== undefined) return { ...peer, pskIdentity };
   const certificate = peerCertificateOf(socket, clock);

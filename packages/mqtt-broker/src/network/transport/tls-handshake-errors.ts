@@ -15,9 +15,12 @@ interface FailedClient extends TlsClient {
   readonly error: Error & { readonly code?: string };
 }
 
+/** Why a client must be refused although OpenSSL has accepted its handshake. */
+export const refusedHandshakes = new WeakMap<Socket, 'CERT_HAS_EXPIRED' | 'TCP_SOCKET_UNKNOWN'>();
+
 /** Logs a client that was refused because its certificate is untrusted. */
 export function logUntrusted(refusals: RefusalLog, { socket, peer: { address } }: TlsClient): void {
-  const error = verificationErrorOf(socket);
+  const error = refusedHandshakes.get(socket) ?? verificationErrorOf(socket);
   refusals.log({ address, error }, `a client was refused: ${whyDistrusted(error)}`);
 }
 
@@ -44,6 +47,8 @@ function verificationErrorOf(socket: Socket): string | undefined {
 const REASONS: Readonly<Record<string, string>> = {
   CRL_HAS_EXPIRED: 'the revocation list of the CA that signed its TLS certificate has expired (crl): replace it',
   UNABLE_TO_GET_CRL: 'crl has no revocation list for a CA in the chain of its TLS certificate: add it',
+  TCP_SOCKET_UNKNOWN:
+    'this runtime hides the TCP socket of a TLS connection, without which crl and proxy_protocol cannot be enforced: use a supported version of Node.js',
   CERT_REVOKED: 'its TLS certificate is revoked',
   CERT_HAS_EXPIRED: 'its TLS certificate has expired, or a CA in its chain has',
   CERT_NOT_YET_VALID: 'its TLS certificate is not valid yet: check the clocks of this server and of the CA',
