@@ -101,7 +101,7 @@ export class Aedes extends BrokerAedes<Broker> {
         limits: { ...limits, ...options.limits },
         engine: { ...engine, ...options.engine },
         newClientId: options.newClientId ?? (() => `aedes_${randomUUID()}`),
-        hooks: { authorizer: this.authorizer }, // wills may be due before the instance is attached
+        hooks: { authorizer: this.authorizer },
         aedesInstance: this,
         ...(this.#cluster && { cluster: this.#cluster }),
       });

@@ -9,7 +9,7 @@
 //     compare them literally, so it could wrongly deny a topic that matches an approved filter.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { SubscriptionRequest, Will } from '../protocol/packets.js';
+import type { SubscriptionRequest, Will, WillReview } from '../protocol/packets.js';
 import type { Acl } from './acl.js';
 import type { AclRule } from './acl-rule.js';
 import {
@@ -60,6 +60,12 @@ interface AsyncCheckDeps {
   readonly timeoutMs: number;
 }
 
+/** Judges a due will before the access rules do. */
+export interface DueWillCheck {
+  /** Returns the will to publish, if any. A rejection withholds it too. */
+  whenDue(clientId: string, stored: Will, review?: WillReview): Will | undefined | Promise<Will | undefined>;
+}
+
 /** Rechecks permissions that may have been revoked since they were granted. */
 export interface CurrentPermissions {
   /** The number of permission changes. A verdict from before the latest change may be stale. */
@@ -67,6 +73,7 @@ export interface CurrentPermissions {
   readonly acl?: Acl;
   readonly peers?: PeerAccess;
   readonly provisional?: ProvisionalDenials;
+  readonly wills?: DueWillCheck | undefined;
   /** Called when all connected clients have been checked against the current rules. */
   onRechecked?(): void;
   /** Decides whether a will or delayed message that is now due may be published. */
@@ -86,6 +93,7 @@ export interface CurrentPermissions {
 export class PolicyPermissions implements CurrentPermissions {
   readonly peers: PeerAccess;
   readonly provisional: ProvisionalDenials;
+  readonly wills: DueWillCheck | undefined;
   readonly #acl: Acl;
   readonly #application: Authorizer | undefined;
   #authorizer: Authorizer;
@@ -98,10 +106,11 @@ export class PolicyPermissions implements CurrentPermissions {
   constructor(
     acl: Acl,
     application: Authorizer | undefined,
-    deps?: AsyncCheckDeps & { readonly reserved?: Authorizer },
+    deps?: AsyncCheckDeps & { readonly reserved?: Authorizer; readonly wills?: DueWillCheck | undefined },
   ) {
     const ruled = both(deps?.reserved ?? reservedTopicsAuthorizer, acl);
     this.#acl = acl;
+    this.wills = deps?.wills;
     this.peers = new PeerAccess(acl);
     this.provisional = new ProvisionalDenials(acl);
     this.#rechecked = { asOf: 0, rules: acl.snapshot() };

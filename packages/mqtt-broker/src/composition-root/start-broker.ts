@@ -154,7 +154,7 @@ export interface StartBrokerDeps {
   /** The log level for refused connections and denied requests. Default `info`. */
   readonly refusalLogLevel?: 'info' | 'warn';
   /** @internal The instance of `robustmq/aedes` that starts this broker. Default: one is created on first use. */
-  readonly aedesInstance?: Pick<BrokerAedes, 'attach'> | undefined;
+  readonly aedesInstance?: Pick<BrokerAedes, 'attach' | 'willReviewer'> | undefined;
   /** @internal Opens the listeners of the options. Default: in this process. */
   readonly openListener?: OpenListener | undefined;
   /** @internal Returns until when, on the monotonic clock, close() may publish stored wills. Default: no limit. */
@@ -322,6 +322,7 @@ async function openBroker(
   // Checks whether an earlier permission still holds.
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer, {
     reserved,
+    wills: deps.aedesInstance?.willReviewer, // wills may be due before the instance is attached
     http: access.httpAuthorizer,
     clock,
     timeoutMs: permissionTimeoutMs,

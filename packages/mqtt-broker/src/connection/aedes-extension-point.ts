@@ -4,7 +4,7 @@ import type { Authentication } from '../access/authenticator.js';
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
 import type { LinkToSession } from '../engine/contract/engine-contract.js';
 import type { PeerAddress } from '../network/transport/transport.js';
-import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
+import type { ConnectPacket, PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
 import type { SessionPort } from '../sessions/delivery/session-connection-interface.js';
 
@@ -23,6 +23,9 @@ export interface AuthenticatedIdentity {
 /** The approved request, or the reason why it may not proceed. The promise never rejects. */
 export type Checked<Request> = Outcome<Request> | Promise<Outcome<Request>>;
 type Outcome<Request> = Request | Exclude<Decision, 'allow'>;
+
+/** The will to store, or the reason why its client is refused. With `drop`, the client connects without a will. */
+export type WillVerdict = Outcome<Will> | 'drop';
 
 /** Applies the access rules and authorizers. */
 export type Authorize<Request> = (request: Request) => Checked<Request>;
@@ -59,7 +62,7 @@ export interface Extension {
   readonly seesPublish: boolean;
   publish(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
   /** Called at CONNECT. */
-  will(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
+  will(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Promise<WillVerdict>;
   /** If false, deliver() need not be called. */
   readonly seesDeliver: boolean;
   /** Calls authorizeForward for a tracked client that has no session, and passes on its exception. */

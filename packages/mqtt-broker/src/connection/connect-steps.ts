@@ -288,14 +288,15 @@ export class ConnectSteps {
     const will = { ...written, topicName: address.topicName }; // ignores $delayed: MQTT 5 has its own will delay
     const decision = await maySetWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
     if (typeof decision !== 'string') {
-      const { topicName, payload, retain, properties: changed } = decision;
+      const { topicName, payload, retain, properties: changed, review } = decision;
       const { willDelayInterval } = will.properties ?? {};
       const properties = willDelayInterval === undefined ? changed : { ...changed, willDelayInterval };
-      return { topicName, payload, qos: will.qos, retain, properties };
+      return { topicName, payload, qos: will.qos, retain, properties, ...(review && { review }) };
     }
     // By default, a Mosquitto bridge sets a will on its own state topic. It expects to connect even if that topic is
     // denied, so the will is dropped instead.
-    if (decision === 'deny' && this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName)) {
+    const isBridgeState = this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName);
+    if (decision === 'drop' || (decision === 'deny' && isBridgeState)) {
       this.#connect = { ...this.#connect, will: undefined };
       return undefined;
     }

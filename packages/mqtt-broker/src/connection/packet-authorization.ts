@@ -10,7 +10,7 @@ import type { LinkToSession } from '../engine/contract/engine-contract.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionPort } from '../sessions/delivery/session-connection-interface.js';
-import type { Checked } from './aedes-extension-point.js';
+import type { Checked, WillVerdict } from './aedes-extension-point.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import type { Changed } from './hook-runner.js';
 
@@ -40,7 +40,11 @@ export function mayPublish(
   return typeof changed === 'string' ? changed : permitted(deps, client, changed);
 }
 
-export function maySetWill(deps: AuthorizationDeps, client: SessionPort, will: PublishPacket): Checked<PublishPacket> {
+export function maySetWill(
+  deps: AuthorizationDeps,
+  client: SessionPort,
+  will: PublishPacket,
+): WillVerdict | Promise<WillVerdict> {
   const authorize = (packet: PublishPacket) => authorized(deps, client, packet);
   return deps.extension.current?.will(client, will, authorize) ?? authorize(will);
 }

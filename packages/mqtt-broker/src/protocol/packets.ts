@@ -63,6 +63,15 @@ export interface Will {
   readonly qos: QoS;
   readonly retain: boolean;
   readonly properties: Properties | undefined;
+  /** @internal Set between the authorization of a CONNECT and the storing of its will. */
+  readonly review?: WillReview | undefined;
+}
+
+/** The verdict at CONNECT of a handler that judges the will again when it is due. */
+export interface WillReview {
+  readonly isAllowed: boolean;
+  /** The will as the client sent it, if the handler has changed it. */
+  readonly original?: Will | undefined;
 }
 
 export interface ConnectPacket {

@@ -5,54 +5,41 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { Aedes as LibraryAedes } from 'aedes';
-import { type IClientOptions, type IPublishPacket, MqttClient } from 'mqtt';
-import { Aedes, type AedesOptions, type Client } from '../../src/aedes.js';
+import type { IPublishPacket } from 'mqtt';
+import { Aedes, type Client } from '../../src/aedes.js';
+import { connect, nextMessage, open, opened, start } from '../support/aedes-fixture.js';
 import { duplexPair } from '../support/duplex-pair.js';
 import { nextEvent } from '../support/next-event.js';
 
-const opened: { close(done: () => void): void }[] = [];
-afterEach(async () => {
-  for (const one of opened.splice(0).reverse()) await new Promise<void>((resolve) => one.close(resolve));
-});
-
-async function start(options: AedesOptions = {}): Promise<Aedes> {
-  const aedes = await Aedes.createBroker({ logger: {}, ...options });
-  opened.push(aedes);
-  return aedes;
-}
-
-/** Connects an MQTT.js client without a port. */
-function open(aedes: Aedes, options: IClientOptions = {}): MqttClient {
-  const connect = () => {
-    const [here, there] = duplexPair();
-    here.once('end', () => here.destroy()).once('close', () => there.destroy()); // as sockets do
-    there.once('close', () => here.destroy());
-    aedes.handle(there);
-    return here;
-  };
-  const client = new MqttClient(connect, { reconnectPeriod: 0, keepalive: 0, ...options });
-  client.on('error', () => {}); // from a refusal; the tests check the broker's events
-  opened.push({ close: (done) => client.end(true, () => done()) });
-  return client;
-}
-
-async function connect(aedes: Aedes, options: IClientOptions = {}): Promise<MqttClient> {
-  const client = open(aedes, options);
-  await nextEvent(client, 'connect');
-  return client;
-}
-
-const nextMessage = async (client: MqttClient): Promise<string> => {
-  const [topic, payload] = await nextEvent(client, 'message');
-  return `${topic} ${payload}`;
-};
 const told = <Answer>(call: (done: (answer: Answer) => void) => void) => new Promise<Answer>(call);
+
+describe('Before listen()', () => {
+  it('a program can subscribe and unsubscribe', async () => {
+    const aedes = new Aedes({ logger: {} });
+    opened.push(aedes);
+    const seen: string[] = [];
+    const deliver = ({ topic }: { topic: string }) => seen.push(topic);
+    for (const topic of ['a', 'b']) expect(await told((done) => aedes.subscribe(topic, deliver, done))).toBeUndefined();
+    aedes.unsubscribe('a', deliver);
+    await aedes.listen();
+    const client = await connect(aedes);
+    for (const topic of ['a', 'b']) await client.publishAsync(topic, '', { qos: 1 });
+    expect(seen).toEqual(['b']);
+  });
+
+  it('a client is refused with a warning', () => {
+    const logged: unknown[] = [];
+    const aedes = new Aedes({ logger: { warn: (...values: unknown[]) => void logged.push(...values) } });
+    expect(aedes.handle(duplexPair()[0]).closed).toBe(true);
+    expect(logged.join()).toContain('await aedes.listen()');
+  });
+});
 
 describe('A server of node:net with aedes.handle', () => {
   it('serves clients, and emits their events in the order of aedes', async () => {

@@ -160,6 +160,28 @@ describe('authorizePublish and authorizeSubscribe', () => {
     expect((await watcher.receive('publish')).topicName).toBe('ann/state');
   });
 
+  it.each([
+    ['a plug-in', 'north/state'],
+    ['hooks.aedes', 'state'],
+  ])('of %s give a delayed will the same topic as a message', async (kind, topic) => {
+    const authorizePublish = (_client: unknown, packet: { topic: string }, done: (error: null) => void): void => {
+      packet.topic = `north/${packet.topic}`;
+      done(null);
+    };
+    await using broker = await (kind === 'a plug-in'
+      ? start([assigning({ authorizePublish })])
+      : start([], { hooks: { aedes: { authorizePublish } } }));
+    const watcher = await broker.connect();
+    await watcher.subscribe('#');
+    const message = { topicName: 'state', payload: Buffer.from('off'), qos: 0, retain: false } as const;
+    const will = { ...message, properties: { willDelayInterval: 60 } };
+    (await broker.connect({ clientId: 'ann', will, properties: { sessionExpiryInterval: 60 } })).publish(message);
+    expect((await watcher.receive('publish')).topicName).toBe(topic);
+    broker.broker.aedes.clients['ann']?.close();
+    await broker.connect({ clientId: 'ann' }); // a clean start makes the will due
+    expect((await watcher.receive('publish')).topicName).toBe(topic);
+  });
+
   const FAILING: Record<string, Aedes['authorizePublish']> = {
     throws: fail,
     rejects: async () => fail(),

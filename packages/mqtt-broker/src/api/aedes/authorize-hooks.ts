@@ -17,7 +17,6 @@ import { forwardChange, grantedRequest, type Ignore, publishChange } from './han
 import { defineLazy } from './lazy-field.js';
 import { asPublish, asSubscription, REFUSED } from './packet-conversion.js';
 import { naming, pluginOf, reactingTo } from './plugin-context.js';
-import type { WillClientTracker } from './will-client-tracker.js';
 
 /** Copying a smaller payload costs less than deferring the copy. */
 const LAZY_PAYLOAD_BYTES_MIN = 2048;
@@ -147,23 +146,10 @@ export function checkForward(
   }
 }
 
-/**
- * Calls the handlers for requests that do not arrive in a packet: resumed subscriptions, and the wills of a standalone
- * instance.
- */
-export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillClientTracker): Authorizer {
+/** Calls authorizeSubscribe for resumed subscriptions, which do not arrive in a packet. */
+export function authorizerFor(owner: ClientOwner, find: FindClient): Authorizer {
   return {
-    mayPublish: (identity, topicName, packet) => {
-      const { clientId, due } = identity;
-      const connecting = find(identity);
-      if (!owner.isStandalone || (due !== 'will' && connecting?.connecting !== true)) return 'allow';
-      const client = connecting ?? wills.clientOf(clientId) ?? owner.clients[clientId] ?? null;
-      const verdict = checkWill(owner, client, { ...packet, topicName });
-      // aedes checks a will when it is due, but this broker cannot wait for an asynchronous handler at that point. So
-      // the handler is also called at CONNECT. An asynchronous verdict applies at CONNECT, and a synchronous verdict
-      // applies when the will is due.
-      return connecting === undefined || isThenable(verdict) ? verdict : 'allow';
-    },
+    mayPublish: () => 'allow',
     maySubscribe: (identity, topicFilter, request) => {
       const client = find(identity);
       if (client?.connecting !== true || isExempt(owner, client.id)) return 'allow';
@@ -179,20 +165,4 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillC
       return verdict;
     },
   };
-}
-
-/**
- * Calls authorizePublish for a will. If the handler throws, the will is refused, because a synchronous verdict was not
- * applied at CONNECT.
- */
-function checkWill(owner: ClientOwner, client: Client | null, will: PublishPacket): Verdict | Promise<Verdict> {
-  try {
-    return callHandler<[(Error | null)?], Verdict>(
-      (done) => owner.authorizePublish(client, asPublish(will), done),
-      (error) => (error ? 'deny' : 'allow'),
-    );
-  } catch (error) {
-    if (client?.connecting === true) throw error; // logged, and CONNECT is refused
-    return 'deny';
-  }
 }

@@ -17,6 +17,7 @@ import { notify, settleWithTimeout } from '../../access/safe-callbacks.js';
 import type { Extension } from '../../connection/aedes-extension-point.js';
 import type { HookRunnerDeps } from '../../connection/hook-runner.js';
 import { transportOf } from '../../network/transport/duplex-stream-adapter.js';
+import { isDuplexLike, isForeign } from '../../network/transport/foreign-stream-duplex.js';
 import type { ClientTransport, PeerAddress } from '../../network/transport/transport.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { PublishPacket } from '../../protocol/packets.js';
@@ -57,6 +58,7 @@ import {
 } from './plugin-context.js';
 import { type Operation, PluginScheduler } from './plugin-scheduler.js';
 import { WillClientTracker } from './will-client-tracker.js';
+import { WillReviewer } from './will-reviewer.js';
 
 export type PacketListener = (packet: AedesPublishPacket, done: () => void) => void;
 
@@ -128,8 +130,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   readonly #byConnection = new WeakMap<ClientIdentity, Client>();
   readonly #subscriptions = new Map<PacketListener, Map<string, () => void>>();
   readonly #wills = new WillClientTracker();
-  /** @internal Checks wills and resumed subscriptions. */
-  readonly authorizer: Authorizer = authorizerFor(this, (identity) => this.#byConnection.get(identity), this.#wills);
+  /** @internal */
+  readonly willReviewer: WillReviewer = new WillReviewer(this, this.#wills);
+  /** @internal Checks resumed subscriptions. */
+  readonly authorizer: Authorizer = authorizerFor(this, (identity) => this.#byConnection.get(identity));
   #broker: Host | undefined;
   #timeoutMs = 0;
   /** Set if the instance hosts plug-ins. */
@@ -189,10 +193,22 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     this.#timeoutMs = timeoutMs;
     this.closed = false;
     if (this.hasHandler('published') || this.listenerCount('publish') > 0) this.#observeMessages();
+    const onSubscribed: Done = (error) =>
+      error && this.logFailure(undefined, 'a subscription before listen() failed', error);
+    for (const [deliver, filters] of this.#subscriptions)
+      for (const topic of filters.keys()) this.subscribe(topic, deliver, onSubscribed);
     this.#scheduleHeartbeat();
     const handled = this.#handled;
     const clients = this.#byConnection;
-    return new ConnectionAdapter(this, { clock, logger, timeoutMs, connections, handled, clients });
+    return new ConnectionAdapter(this, {
+      clock,
+      logger,
+      timeoutMs,
+      connections,
+      handled,
+      clients,
+      wills: this.willReviewer,
+    });
   }
 
   /**
@@ -236,14 +252,17 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   /** Serves a client on a stream: `createServer(aedes.handle)`. Pass the HTTP request of a WebSocket too. */
   readonly handle = (stream: Duplex, request?: IncomingMessage): Client => {
-    if (typeof stream?.pipe !== 'function')
-      throw new MqttError('INVALID_OPTION', 'handle() takes a socket or a stream');
-    return runAsBroker(() => this.#handle(this.#plugins === undefined ? stream : served(stream), request));
+    if (!isDuplexLike(stream)) throw new MqttError('INVALID_OPTION', 'handle() takes a socket or a stream');
+    const given = request && typeof request === 'object' ? request : undefined; // aedes accepts any value
+    return runAsBroker(() => this.#handle(this.#plugins === undefined ? stream : served(stream), given));
   };
 
   #handle(stream: Duplex, request: IncomingMessage | undefined): Client {
     const client = new Client(this, stream, request);
+    if (Reflect.get(stream, 'client') == null) Reflect.set(stream, 'client', client); // as in aedes
     if (this.closed) {
+      if (this.#broker === undefined)
+        this.warn(undefined, 'a client was refused: await aedes.listen() before handle()');
       client.end();
       stream.destroy();
       return client;
@@ -251,7 +270,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     const transport = transportOf(stream, peerOfRequest(request));
     this.#handled.set(transport.peer, client);
     this.#host.accept(transport);
-    stream.resume(); // a caller that has inspected the first bytes may have paused it
+    if (!isForeign(stream)) stream.resume(); // a caller that has inspected the first bytes may have paused it
     return client;
   }
 
@@ -281,7 +300,8 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     const filters = this.#subscriptions.get(deliver) ?? new Map<string, () => void>();
     const listener = this.#subscriber((message) => deliver(this.numbered(message), () => {}));
     try {
-      const end = runAsBroker(() => this.#host.subscribe(topic, listener));
+      // Before listen(), the subscription is only recorded. It begins when the broker is attached.
+      const end = runAsBroker(() => this.#broker?.subscribe(topic, listener)) ?? (() => {});
       filters.get(topic)?.();
       this.#subscriptions.set(deliver, filters.set(topic, end));
     } catch (error) {

@@ -3,7 +3,13 @@
 import type { ClientIdentity } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import type { DeniedRequest } from '../../access/denial-cause.js';
-import type { Authorize, Checked, ExtendedConnection, Extension } from '../../connection/aedes-extension-point.js';
+import type {
+  Authorize,
+  Checked,
+  ExtendedConnection,
+  Extension,
+  WillVerdict,
+} from '../../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../../connection/connection-deps.js';
 import { HookRunner, type HookRunnerDeps } from '../../connection/hook-runner.js';
 import { reportRefused } from '../../connection/packet-authorization.js';
@@ -18,6 +24,7 @@ import { ClientLifecycle } from './client-lifecycle.js';
 import { DEFAULT_HANDLERS } from './default-handlers.js';
 import { placeholderSocket } from './placeholder-socket.js';
 import { naming, pluginOf } from './plugin-context.js';
+import type { WillReviewer } from './will-reviewer.js';
 
 export interface ExtensionDeps extends Omit<HookRunnerDeps, 'hooks'> {
   readonly connections: Pick<
@@ -27,6 +34,7 @@ export interface ExtensionDeps extends Omit<HookRunnerDeps, 'hooks'> {
   /** The clients that handle() has created. The key is the address object of the client's transport. */
   readonly handled: WeakMap<PeerAddress, Client>;
   readonly clients: WeakMap<ClientIdentity, Client>;
+  readonly wills: WillReviewer;
 }
 
 const HANDLERS = { publish: 'authorizePublish', subscribe: 'authorizeSubscribe' } as const;
@@ -110,14 +118,14 @@ export class ConnectionAdapter implements Extension {
     });
   }
 
-  /** A standalone instance checks wills in its authorizer. */
-  will(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {
-    const checked = this.#isStandalone ? authorize(packet) : this.#checkMessage(port, packet, authorize);
-    return andThen(checked, (will) => {
-      const settings = this.#deps.clients.get(port)?.willSettings;
-      if (settings !== undefined) settings.topicName = will.topicName;
-      return will;
-    });
+  async will(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Promise<WillVerdict> {
+    const client = this.#deps.clients.get(port);
+    const asHook = (invoke: () => unknown) => this.#hooks.publish(port, packet, invoke);
+    const will = await (this.#isStandalone && client
+      ? this.#deps.wills.atConnect(client, packet, { authorize, asHook })
+      : this.#checkMessage(port, packet, authorize));
+    if (typeof will !== 'string' && client?.willSettings) client.willSettings.topicName = will.topicName;
+    return will;
   }
 
   #checkMessage(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {

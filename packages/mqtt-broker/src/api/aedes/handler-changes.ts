@@ -6,7 +6,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ConnectPacket as GivenConnect, PublishPacket as GivenPublish, Subscription } from 'aedes';
-import type { MessageChange } from '../../connection/broker-hooks.js';
 import { changedRequest } from '../../connection/hook-result-validation.js';
 import { canBeSent } from '../../protocol/application-message.js';
 import type { ConnectPacket, Properties, PublishPacket, SubscriptionRequest, Will } from '../../protocol/packets.js';
@@ -73,7 +72,11 @@ export function checkedMessage(packet: PublishInput): LocalMessage {
 }
 
 /** Returns the changes of authorizePublish, or undefined if there are none. */
-export function publishChange(before: PublishPacket, given: GivenPublish, ignore: Ignore): MessageChange | undefined {
+export function publishChange(
+  before: PublishPacket,
+  given: GivenPublish,
+  ignore: Ignore,
+): Partial<Pick<PublishPacket, 'topicName' | 'payload' | 'retain' | 'properties'>> | undefined {
   if (given.qos !== before.qos) ignore('change packet.qos');
   if (given.dup !== before.dup) ignore('change packet.dup');
   if (before.qos > 0 && given.messageId !== before.packetId) ignore('change packet.messageId');

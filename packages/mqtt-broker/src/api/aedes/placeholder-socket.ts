@@ -25,12 +25,12 @@ export function peerOfRequest(request: Partial<IncomingMessage> | undefined): Pe
   if (request === undefined) return undefined;
   const details: unknown = Reflect.get(request, 'connDetails');
   const { socket, headers } = request;
-  const direct = socket === undefined ? undefined : peerOfSocket(socket);
+  const direct = socket == null ? undefined : peerOfSocket(socket);
   if (typeof details === 'object' && details !== null) {
     const address: unknown = Reflect.get(details, 'ipAddress');
     const port: unknown = Reflect.get(details, 'port');
     if (typeof address === 'string' && plainAddress(address) !== direct?.address)
       return { address: plainAddress(address), port: Number(port) || 0, scope: 'remote' };
   }
-  return direct && (headers === undefined ? direct : forwardedClient(headers, { direct, trusted: NO_PROXY }));
+  return direct && (headers == null ? direct : forwardedClient(headers, { direct, trusted: NO_PROXY }));
 }

@@ -15,7 +15,6 @@ const GRACE_MS = 90_000;
 
 interface PendingWill {
   readonly client: Client;
-  readonly topicName: string;
   readonly untilMs: number;
 }
 
@@ -24,10 +23,10 @@ export class WillClientTracker {
 
   add(client: Client, nowMs: number): void {
     if (client.willSettings === undefined) return;
-    const { topicName, delaySeconds } = client.willSettings;
+    const { delaySeconds } = client.willSettings;
     const untilMs = nowMs + delaySeconds * 1000 + GRACE_MS;
     this.#byClientId.delete(client.id);
-    this.#byClientId.set(client.id, { client, topicName, untilMs });
+    this.#byClientId.set(client.id, { client, untilMs });
     if (this.#byClientId.size <= CLIENTS_MAX) return;
     const [oldest = ''] = this.#byClientId.keys();
     this.#byClientId.delete(oldest);
@@ -40,7 +39,7 @@ export class WillClientTracker {
   /** If a message to this topic is the client's will, returns the client and forgets it. */
   take(clientId: string, topicName: string): Client | undefined {
     const pending = this.#byClientId.get(clientId);
-    if (pending?.topicName !== topicName) return undefined;
+    if (pending?.client.willSettings?.topicName !== topicName) return undefined;
     this.#byClientId.delete(clientId);
     return pending.client;
   }

@@ -2,9 +2,10 @@
 // client transport.
 
 import { Socket } from 'node:net';
-import { Duplex } from 'node:stream';
+import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { MqttError } from '../../protocol/errors.js';
+import { ForeignStreamDuplex, isDuplexLike, isForeign } from './foreign-stream-duplex.js';
 import { peerOfSocket } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import type { ClientTransport, PeerAddress } from './transport.js';
@@ -13,9 +14,10 @@ import type { ClientTransport, PeerAddress } from './transport.js';
  * Creates the transport for an application's stream. A stream that is not a socket is treated as remote, so its client
  * must authenticate, unless `peer` has `scope: 'loopback'`. Errors: INVALID_OPTION.
  */
-export function transportOf(stream: Duplex, peer: Partial<PeerAddress> | undefined): ClientTransport {
-  if (!(stream instanceof Duplex))
-    throw new MqttError('INVALID_OPTION', 'acceptStream() takes a Duplex of node:stream, such as a socket');
+export function transportOf(given: Duplex, peer: Partial<PeerAddress> | undefined): ClientTransport {
+  if (!isDuplexLike(given))
+    throw new MqttError('INVALID_OPTION', 'acceptStream() takes a Duplex stream, such as a socket');
+  const stream = isForeign(given) ? new ForeignStreamDuplex(given) : given;
   if (!(stream instanceof Socket)) return new StreamTransport(stream, 'memory', { ...ELSEWHERE, ...known(peer) });
   stream.setNoDelay(true).setKeepAlive(false); // TCP keepalive could fire before the MQTT keep alive
   const kind = stream instanceof TLSSocket ? 'tls' : 'tcp';

@@ -20,7 +20,6 @@
 //   - A will that had to wait, for storage, its adoption or a busy broker, does not overwrite a newer retained message.
 
 import { assert } from '@robustmq/stdx/assert';
-import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { rebased, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -30,9 +29,11 @@ import type { ClientIdentity } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import { narrowLogin } from '../../access/login-permissions.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
+import { settleWithTimeout } from '../../access/safe-callbacks.js';
 import { isLate, READING_MS } from '../../limits/process-pause-detection.js';
 import type { QuotaTable } from '../../limits/quota-table.js';
 import type { Message } from '../../protocol/message.js';
+import { ownWill } from '../../protocol/own-will.js';
 import type { Will } from '../../protocol/packets.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import type { Session } from '../../sessions/state/session.js';
@@ -78,6 +79,8 @@ export type WillOutcome = 'gone' | 'waits';
 interface DueWill {
   readonly session: Session;
   readonly record: WillRecord;
+  /** What is published: the record's will, unless the application has changed it when it became due. */
+  will: Will;
   readonly producer: Producer;
   /** When the will became due; 0 if unknown. */
   readonly sinceMs: number;
@@ -180,8 +183,15 @@ export class WillPublisher {
     assert(!last || !next || next.epoch > last.epoch, 'will epochs must increase');
     const login =
       next && client && (this.#deps.permissions.provisional?.loginToStore(client) ?? client.loginPermissions);
-    const loginPermissions = next && narrowLogin(login, 'publish', [next.will.topicName]);
-    session.will = next && { ...next, will: ownWill(next.will), ...(loginPermissions && { loginPermissions }) };
+    const review = next?.will.review;
+    const mayChangeTopic = review !== undefined && review.original === undefined;
+    const loginPermissions = mayChangeTopic ? login : next && narrowLogin(login, 'publish', [next.will.topicName]);
+    session.will = next && {
+      ...next,
+      will: ownWill(next.will),
+      ...(review && { review }),
+      ...(loginPermissions && { loginPermissions }),
+    };
     if (session.will !== undefined) this.#untried.add(session.will);
     if (last === undefined || this.#outcomes.get(last) !== 'waits') return;
     const late = [...(session.lateWills ?? []), last];
@@ -204,7 +214,7 @@ export class WillPublisher {
 
   /** Gives up a client's due wills on a topic to which it publishes. Returns whether there are any. */
   onPublish(clientId: string, topicName: string): boolean {
-    return this.#due.size > 0 && this.#supersede(clientId, ({ record }) => record.will.topicName === topicName);
+    return this.#due.size > 0 && this.#supersede(clientId, ({ will }) => will.topicName === topicName);
   }
 
   /**
@@ -212,7 +222,7 @@ export class WillPublisher {
    * what the client publishes there.
    */
   onMoved(clientId: string, session?: Session): void {
-    this.#supersede(clientId, (due) => due.session === session || due.record.will.retain);
+    this.#supersede(clientId, (due) => due.session === session || due.will.retain);
   }
 
   /** Gives up the due wills of a client that has reconnected while nothing can be stored. */
@@ -259,7 +269,7 @@ export class WillPublisher {
     return outcome ?? (await this.#begin({ session, record, sinceMs: this.#deps.clock.wallTime(), onDone }));
   }
 
-  async #begin(given: Omit<DueWill, 'producer' | 'retryUntilMs'>): Promise<WillOutcome> {
+  async #begin(given: Omit<DueWill, 'will' | 'producer' | 'retryUntilMs'>): Promise<WillOutcome> {
     const { session, record } = given;
     assert(!this.#outcomes.has(record), 'a will must become due only once');
     this.#outcomes.set(record, 'waits');
@@ -267,14 +277,33 @@ export class WillPublisher {
     // The producer id is unique to this will and the same for all attempts.
     const id = `mqtt/${this.#deps.tenant}/will/${clientId}/${born}/${record.epoch}`;
     const retryUntilMs = this.#deps.clock.now() + RETRIES_MAX * RETRY_MS;
-    const due = { ...given, retryUntilMs, producer: { id, epoch: 0, sequence: 0 } };
+    const due = { ...given, will: record.will, retryUntilMs, producer: { id, epoch: 0, sequence: 0 } };
     this.#due.set(clientId, (this.#due.get(clientId) ?? new Set<DueWill>()).add(due));
-    return this.#mayPublish(due) ? await this.#sendWithTimeout(due) : this.#settle(due);
+    const will = this.#reviewed(due);
+    if (will instanceof Promise) return await this.#withTimeout(due, this.#sendWhenReviewed(due, will));
+    return this.#permit(due, will) ? await this.#withTimeout(due, this.#send(due, RETRIES_MAX)) : this.#settle(due);
+  }
+
+  /** Only the application that has denied a will at CONNECT can allow it. */
+  #reviewed({ session, record: { will, review } }: DueWill): Will | undefined | Promise<Will | undefined> {
+    const { wills } = this.#deps.permissions;
+    if (wills !== undefined) return wills.whenDue(session.clientId, will, review);
+    return review?.isAllowed === false ? undefined : will;
+  }
+
+  async #sendWhenReviewed(due: DueWill, reviewed: Promise<Will | undefined>): Promise<WillOutcome> {
+    this.#untried.delete(due.record);
+    const limit = { clock: this.#deps.clock, timeoutMs: RETRIES_MAX * RETRY_MS };
+    const isAnswered = await settleWithTimeout(reviewed, limit, { read: () => true, failed: () => false });
+    const will = isAnswered ? await reviewed : undefined;
+    if (this.#state === 'closed') return 'waits';
+    // The topic was unknown until now, so a client that has reconnected may have published to it unnoticed.
+    if (due.isUrgent && will?.topicName !== due.will.topicName) due.isSuperseded = true;
+    return this.#permit(due, will) ? await this.#send(due, RETRIES_MAX) : this.#settle(due);
   }
 
   /** Resolves after the first attempt or after BLOCKING_MS_MAX, so that a will cannot block a reconnect. */
-  #sendWithTimeout(due: DueWill): Promise<WillOutcome> {
-    const attempt = this.#send(due, RETRIES_MAX);
+  #withTimeout(due: DueWill, attempt: Promise<WillOutcome>): Promise<WillOutcome> {
     return new Promise((resolve) => {
       const timer = this.#deps.clock.setTimer(BLOCKING_MS_MAX, () => {
         resolve('waits');
@@ -287,10 +316,14 @@ export class WillPublisher {
     });
   }
 
-  /** Rechecks the publish permission, which may have been revoked since CONNECT. */
-  #mayPublish({ session: { clientId }, record: { will, username, loginPermissions } }: DueWill): boolean {
-    if (this.#deps.permissions.mayPublish({ clientId, username, loginPermissions, due: 'will' }, will) === 'allow')
-      return true;
+  /** Adopts the reviewed will, and rechecks the publish permission, which may have been revoked since CONNECT. */
+  #permit(due: DueWill, reviewed: Will | undefined): boolean {
+    due.will = reviewed ?? due.will;
+    const { will } = due;
+    const { clientId } = due.session;
+    const { username, loginPermissions } = due.record;
+    const who = { clientId, username, loginPermissions, due: 'will' } as const;
+    if (reviewed !== undefined && this.#deps.permissions.mayPublish(who, will) === 'allow') return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
     const fields = { clientId, username, topic: will.topicName };
     this.#refusals.log(fields, 'a will is not published: its client no longer has permission');
@@ -299,7 +332,7 @@ export class WillPublisher {
 
   async #send(due: DueWill, retries: number): Promise<WillOutcome> {
     const { clientId } = due.session;
-    const { will } = due.record;
+    const { will } = due;
     const { logger } = this.#deps;
     try {
       const stored = this.#append(due);
@@ -319,7 +352,7 @@ export class WillPublisher {
 
   async #append(due: DueWill): Promise<void> {
     const { retained, clock, shards } = this.#deps;
-    const { topicName, retain } = due.record.will;
+    const { topicName, retain } = due.will;
     // A will that has not waited is the newest message of its topic, whatever the clock says.
     if (this.#untried.delete(due.record)) return await this.#publishAndCharge(due, this.#messageOf(due));
     await shards.bridgesMoved;
@@ -352,7 +385,7 @@ export class WillPublisher {
   }
 
   /** The client's own message precedes its will, even if it has expired since or its broker's clock was ahead. */
-  #isRetainedByOther({ session: { clientId }, record: { will } }: DueWill): boolean {
+  #isRetainedByOther({ session: { clientId }, will }: DueWill): boolean {
     const { retained } = this.#deps;
     if (retained.pendingPublisherOf(will.topicName) === clientId) return false;
     const publisherId = retained.get(will.topicName)?.publisherId ?? clientId;
@@ -386,7 +419,7 @@ export class WillPublisher {
     return 'gone';
   }
 
-  #messageOf({ session: { clientId: publisherId }, record: { will } }: DueWill): Message {
+  #messageOf({ session: { clientId: publisherId }, will }: DueWill): Message {
     const { topicName, payload, qos, retain, properties: given } = will;
     const nowMs = this.#deps.clock.wallTime();
     const { messageExpiryInterval, willDelayInterval: _, ...properties } = given ?? {};
@@ -397,17 +430,6 @@ export class WillPublisher {
 
 function delayMsOf({ will, expirySeconds }: Session): number {
   return Math.min(will?.will.properties?.willDelayInterval ?? 0, expirySeconds) * 1000;
-}
-
-/** Copies a will's buffers. They are views of the socket's read buffer and would otherwise keep all of it in memory. */
-function ownWill(will: Will): Will {
-  const { payload, properties } = will;
-  const correlationData = properties?.correlationData && ownCopy(properties.correlationData);
-  return {
-    ...will,
-    payload: ownCopy(payload),
-    properties: correlationData === undefined ? properties : { ...properties, correlationData },
-  };
 }
 
 async function notifyWhenDone(attempt: Promise<WillOutcome>, onDone: () => void): Promise<void> {

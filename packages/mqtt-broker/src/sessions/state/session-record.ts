@@ -11,18 +11,21 @@
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
 // `packet` is the outbound packet id with which a restored session continues. Release 0.8 drops it.
 // `requested` is the expiry that CONNECT asked for, if `expiry` is the server's maximum.
+// A will has `allowed` if an aedes program has judged it at CONNECT, and `original` if the program has changed it.
+// `original` omits an unchanged payload. Release 0.10 ignores both, and reads the changed will.
 // The session and each will have `login`, a string, if their login had permissions (access/login-permissions.ts).
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
 
 import { MqttError } from '../../protocol/errors.js';
-import type { Properties, QoS, Will } from '../../protocol/packets.js';
+import type { Properties, QoS, Will, WillReview } from '../../protocol/packets.js';
 import { decodeImportedQueue, type ImportedQueue } from './imported-queue.js';
 import { list, object, text, wholeNumber } from './json-field-validators.js';
 import { decodeSince, decodeSubscriptionFields, type SubscriptionRecord } from './subscription-record.js';
 
 export interface WillRecord {
   readonly will: Will;
+  readonly review?: WillReview | undefined;
   /** The user who set the will. The publish permission is checked again when the will is due. */
   readonly username: string | undefined;
   readonly loginPermissions?: string | undefined;
@@ -140,15 +143,26 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
   );
 }
 
-function encodeWill({ will, username, loginPermissions, epoch }: WillRecord): object {
+function encodeWill({ will, review, username, loginPermissions, epoch }: WillRecord): object {
+  const { properties, ...message } = encodeWillMessage(will);
+  const original = review?.original && encodeWillMessage(review.original);
+  return {
+    ...message,
+    username,
+    login: loginPermissions,
+    epoch,
+    properties,
+    allowed: review?.isAllowed,
+    original: original?.payload === message.payload ? { ...original, payload: undefined } : original,
+  };
+}
+
+function encodeWillMessage(will: Will): { readonly payload: string; readonly [field: string]: unknown } {
   return {
     topic: will.topicName,
     payload: will.payload.toString('base64'),
     qos: will.qos,
     retain: will.retain,
-    username,
-    login: loginPermissions,
-    epoch,
     properties: will.properties && {
       ...will.properties,
       correlationData: will.properties.correlationData?.toString('base64'),
@@ -267,26 +281,33 @@ export function trailingHolderIn(bytes: Buffer): SessionHolder | undefined {
 /** `sessionEpoch` is the default for older records, whose wills have no epoch. */
 function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
   const fields = object(written, 'will');
-  const properties = fields['properties'] === undefined ? undefined : object(fields['properties'], 'properties');
-  const correlationData = properties?.['correlationData'];
+  const { allowed, original, payload } = fields;
+  const sent = original !== undefined && { original: decodeWillMessage({ payload, ...object(original, 'original') }) };
   return {
-    will: {
-      topicName: text(fields['topic'], 'topic'),
-      payload: Buffer.from(text(fields['payload'], 'payload'), 'base64'),
-      qos: wholeNumber(fields['qos'], 'qos', 2) as QoS, // 0 to 2
-      retain: fields['retain'] === true,
-      properties:
-        properties &&
-        // encodeWill stored validated properties, and re-encoded only the binary data.
-        ({
-          ...properties,
-          ...(correlationData === undefined
-            ? {}
-            : { correlationData: Buffer.from(text(correlationData, 'correlationData'), 'base64') }),
-        } as Properties),
-    },
+    will: decodeWillMessage(fields),
+    ...(allowed !== undefined && { review: { isAllowed: allowed === true, ...sent } }),
     username: fields['username'] === undefined ? undefined : text(fields['username'], 'username'),
     epoch: fields['epoch'] === undefined ? sessionEpoch : wholeNumber(fields['epoch'], 'epoch'),
     ...decodeLoginField(fields['login']),
+  };
+}
+
+function decodeWillMessage(fields: Readonly<Record<string, unknown>>): Will {
+  const properties = fields['properties'] === undefined ? undefined : object(fields['properties'], 'properties');
+  const correlationData = properties?.['correlationData'];
+  return {
+    topicName: text(fields['topic'], 'topic'),
+    payload: Buffer.from(text(fields['payload'], 'payload'), 'base64'),
+    qos: wholeNumber(fields['qos'], 'qos', 2) as QoS, // 0 to 2
+    retain: fields['retain'] === true,
+    properties:
+      properties &&
+      // encodeWill stored validated properties, and re-encoded only the binary data.
+      ({
+        ...properties,
+        ...(correlationData === undefined
+          ? {}
+          : { correlationData: Buffer.from(text(correlationData, 'correlationData'), 'base64') }),
+      } as Properties),
   };
 }
