@@ -95,6 +95,18 @@ it('the event publish names the client of a changed will', async () => {
   expect(await published).toBe('north/door device');
 });
 
+it('client.will has the will while its client is connected, and identifies it in authorizePublish', async () => {
+  const isWill: boolean[] = [];
+  const aedes = await start({
+    authorizePublish: (client, packet, done) => done(void isWill.push(packet === Object(client).will)),
+  });
+  await (await connect(aedes, DEVICE)).publishAsync('door', 'on', { qos: 1 });
+  const client = aedes.clients['device'];
+  expect(Object({ ...client }).will).toMatchObject(WILL);
+  await willsOf(aedes);
+  expect([isWill, Object(client).will]).toEqual([[true, false, true], undefined]);
+});
+
 it('an asynchronous denial at CONNECT refuses the client', async () => {
   const aedes = await start({ authorizePublish: later(deny) });
   expect(await nextEvent(open(aedes, DEVICE), 'error')).toMatchObject([{ code: 5 }]);

@@ -12,6 +12,7 @@ import type { Decision } from '../../access/authorizer.js';
 import type { DeniedRequest } from '../../access/denial-cause.js';
 import type { ExtendedConnection } from '../../connection/aedes-extension-point.js';
 import { type LinkToSession, NO_PACKET } from '../../engine/contract/engine-contract.js';
+import { ownWill } from '../../protocol/own-will.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest, UnsubscribePacket } from '../../protocol/packets.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
 import type { DeliveredMessage } from '../../sessions/delivery/in-process-message-types.js';
@@ -19,7 +20,7 @@ import type { ClientObserver } from '../../sessions/delivery/session-connection-
 import type { ActiveHandlers } from './active-handlers.js';
 import { asError, callHandler, type Done, type Handlers } from './default-handlers.js';
 import { checkedMessage } from './handler-changes.js';
-import { asSubscription, fromAedesSubscription, type PublishInput, REFUSED } from './packet-conversion.js';
+import { asSubscription, asWill, fromAedesSubscription, type PublishInput, REFUSED } from './packet-conversion.js';
 import type { HandlerCall } from './plugin-bindings.js';
 import { currentPlugin, recordPlugin, runAsBroker } from './plugin-context.js';
 import type { Operation } from './plugin-scheduler.js';
@@ -74,6 +75,8 @@ interface Identity {
   clean: boolean;
   version: number;
   username: string | undefined;
+  /** The will as it was sent, until the connection ends. Only a standalone instance spends memory on this copy. */
+  will?: object | undefined;
 }
 
 const IN_AUTHENTICATE = 'assign it in authenticate, before the callback';
@@ -112,7 +115,7 @@ export class Client extends EventEmitter implements ClientObserver {
   static readonly #ACCESSORS: PropertyDescriptorMap = Object.fromEntries(
     (['id', 'clean', 'version', 'username', 'will'] as const).map((field) => {
       const accessor = {
-        enumerable: field !== 'will',
+        enumerable: true,
         get(this: Client): unknown {
           return Reflect.get(this.#identity, field);
         },
@@ -312,6 +315,18 @@ export class Client extends EventEmitter implements ClientObserver {
   begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
     this.willSettings = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
     Object.assign(this.#identity, { id: clientId, clean: cleanStart, version: protocolVersion });
+    if (this.broker.isStandalone) this.#identity.will = will && asWill(ownWill(will));
+  }
+
+  /** @internal Makes `packet` the client's `will` during a call. That is how a handler recognizes a will in aedes. */
+  withWill(packet: object, call: () => unknown): unknown {
+    const { will } = this.#identity;
+    this.#identity.will = packet;
+    try {
+      return call();
+    } finally {
+      this.#identity.will = this.closed ? undefined : will;
+    }
   }
 
   /** @internal Ends the authentication, after which handlers cannot change the identity. */
@@ -356,6 +371,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.connected = false;
     this.#link = undefined;
     this.#sent.clear();
+    this.#identity.will &&= undefined;
     if (this.hasPlaceholder) this.conn.destroy();
     const gone = new Error('connection closed');
     const waiting = [...this.#waiting.map(({ done }) => done), ...this.#subscribing.values()];

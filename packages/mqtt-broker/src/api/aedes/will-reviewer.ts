@@ -94,7 +94,10 @@ export class WillReviewer {
     const packet = { ...copy, dup: false, packetId: 0 };
     const given = asPublish(packet);
     return callHandler<[(Error | null)?], Answer>(
-      (done) => owner.authorizePublish(client, given, done),
+      (done) => {
+        const call = () => owner.authorizePublish(client, given, done);
+        return client ? client.withWill(given, call) : call();
+      },
       (error) => {
         if (error) return 'deny';
         try {
