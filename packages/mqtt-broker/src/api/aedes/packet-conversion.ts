@@ -42,7 +42,13 @@ export function asConnect(connect: ConnectPacket): GivenConnect {
   };
 }
 
-export function asWill({ topicName: topic, payload, qos, retain, properties }: Will): NonNullable<GivenConnect['will']> {
+export function asWill({
+  topicName: topic,
+  payload,
+  qos,
+  retain,
+  properties,
+}: Will): NonNullable<GivenConnect['will']> {
   const { willDelayInterval } = properties ?? {};
   const more = { ...toAedesProperties(properties), ...(willDelayInterval !== undefined && { willDelayInterval }) };
   return { topic, payload, qos, retain, ...(Object.keys(more).length > 0 && { properties: more }) };
