@@ -1,3 +1,4 @@
 // Helpers for the other packages. It is not a public interface.
 
+export { type BatchOperation, writeLevelBatch } from './disk/level-batch.js';
 export { diskSpaceOf } from './disk/node-disk.js';

@@ -2,13 +2,18 @@ import { existsSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 import { requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { breakFileLock, guardWrite } from '@robustmq/wal';
+import { type BatchOperation, writeLevelBatch } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isShortage, shortageError } from './disk-full-errors.js';
 
 /** The part of a Level database (string keys, Buffer values) that the state store uses. */
-export type LevelDatabase = Pick<Level<string, Buffer>, 'batch' | 'iterator' | 'get' | 'snapshot' | 'clear' | 'close'> &
-  Partial<LevelTables>;
+export interface LevelDatabase
+  extends Pick<Level<string, Buffer>, 'iterator' | 'get' | 'snapshot' | 'clear' | 'close'>,
+    Partial<LevelTables> {
+  /** Writes atomically. With `sync`, the batch survives a power loss once it resolves. */
+  batch(operations: readonly BatchOperation<string>[], options?: { readonly sync: boolean }): Promise<void>;
+}
 
 /** Methods that LevelDB has and an in-memory database lacks. */
 interface LevelTables {
@@ -38,11 +43,18 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
   await db.open().catch((error: unknown) => {
     throw openingFailed(directory, error);
   });
-  for (const name of ['batch', 'clear', 'compactRange']) {
-    const write = Reflect.get(db, name).bind(db);
-    Reflect.set(db, name, (...args: unknown[]) => guardWrite(directory, () => write(...args)));
-  }
-  return Object.assign(db, { freeValues });
+  const tables = db as typeof db & Omit<LevelTables, 'freeValues'>; // the type of `level` omits the native methods
+  return {
+    get: db.get.bind(db),
+    iterator: db.iterator.bind(db),
+    snapshot: db.snapshot.bind(db),
+    close: db.close.bind(db),
+    approximateSize: tables.approximateSize.bind(db),
+    batch: (operations, options) => writeLevelBatch(db, operations, options?.sync ?? false),
+    clear: (range: object = {}) => guardWrite(directory, () => db.clear(range)),
+    compactRange: (start, end) => guardWrite(directory, () => tables.compactRange(start, end)),
+    freeValues,
+  };
 }
 
 export async function isDatabaseLocked(directory: string): Promise<boolean> {

@@ -15,6 +15,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { BufferSlabAllocator, MAPPED_BLOCK_BYTES } from '@robustmq/stdx/buffer-slab-allocator';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { BatchOperation } from '@robustmq/wal/internal';
 import { allMembers } from '../core/membership.js';
 import { MetaError } from '../errors.js';
 import type { RecordSink } from '../state/record-change-sink.js';
@@ -41,11 +42,7 @@ export interface StoredView {
   close(): Promise<void>;
 }
 
-/**
- * Non-enumerable, because abstract-level copies enumerable options into each operation. V8 (Node 20) then creates a
- * hidden class per operation, which makes a batch ten times slower.
- */
-const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 'sync', { enumerable: false });
+const SYNCED = { sync: true } as const;
 
 /** Above this many pending bytes, commit() applies backpressure. */
 const PENDING_BYTES_MAX = 16 * MiB;
@@ -319,7 +316,7 @@ export class LevelStateStore implements RecordSink {
     }
   }
 
-  #operation(key: string, value: Buffer | undefined): Operation {
+  #operation(key: string, value: Buffer | undefined): BatchOperation<string> {
     return value ? { type: 'put', key: this.#key(key), value } : { type: 'del', key: this.#key(key) };
   }
 
@@ -354,5 +351,3 @@ export class LevelStateStore implements RecordSink {
     if (this.#failure) throw this.#failure;
   }
 }
-
-type Operation = { type: 'put'; key: string; value: Buffer } | { type: 'del'; key: string };

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk } from '@robustmq/wal';
 import { Level } from 'level';
@@ -69,4 +69,36 @@ it.each([
   await database.write([PUT], 'durable');
   await database.close();
   expect(flush).toHaveBeenCalledTimes(flushes);
+});
+
+(platform === 'linux' ? describe : describe.skip).each([1, 100_000])('a write of %d bytes', (bytes) => {
+  const put = { ...PUT, value: Buffer.alloc(bytes) };
+
+  it('asks the kernel to sync if it is durable', async () => {
+    const database = await open();
+    // LevelDB's next log accepts writes, but the kernel refuses to sync it.
+    fs.symlinkSync('/dev/null', join(directory, '000004.log'));
+    await database.flush();
+    await database.write([put], 'later');
+    await expect(database.write([put], 'durable')).rejects.toMatchObject({
+      message: expect.stringContaining('000004.log: Invalid argument'),
+    });
+    await database.close();
+  });
+
+  it('is stored while the directory lease is held, and not once it is lost', async () => {
+    const stats = Object.assign(fs.statfsSync(directory), { type: 0x6969 }); // NFS
+    jest.spyOn(fs.promises, 'statfs').mockResolvedValue(stats);
+    const database = await open();
+    const overdueMs = systemClock.now() + 60_000; // the write must wait for a renewal
+    const now = jest.spyOn(systemClock, 'now').mockReturnValue(overdueMs);
+    await database.write([put], 'durable');
+    const lease = fs.readdirSync(directory, { withFileTypes: true }).find((entry) => entry.isDirectory());
+    fs.rmSync(join(directory, String(lease?.name)), { recursive: true });
+    now.mockReturnValue(systemClock.now() + 60_000);
+    const late = { ...put, key: Buffer.from('late') };
+    await expect(database.write([late], 'durable')).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
+    expect((await database.getMany([put.key, late.key])).map((value) => value?.length)).toEqual([bytes, undefined]);
+    await database.close();
+  });
 });

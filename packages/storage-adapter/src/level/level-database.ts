@@ -15,16 +15,14 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { breakFileLock, type DiskLock, guardWrite, nodeDisk } from '@robustmq/wal';
-import { diskSpaceOf } from '@robustmq/wal/internal';
+import { type BatchOperation, diskSpaceOf, writeLevelBatch } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
 import { type KeyRange, kindRange } from './level-keys.js';
 import { liveTablesOf } from './level-manifest.js';
 import { tableBytesFor } from './level-reserve.js';
 
-export type LevelOperation =
-  | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
-  | { readonly type: 'del'; readonly key: Buffer };
+export type LevelOperation = BatchOperation<Buffer>;
 
 export type LevelEntry = [key: Buffer, value: Buffer];
 
@@ -49,11 +47,6 @@ const NO_KEYS: KeyRange = { gte: Buffer.of(0), lt: Buffer.of(0) };
 const ENTRY_BYTES = 12;
 /** The minimum interval between attempts to reopen the database. */
 export const REOPEN_EVERY_MS = 1000;
-/**
- * Non-enumerable, because abstract-level copies enumerable options into each operation. V8 (Node 20) then creates a
- * hidden class per operation, which makes a batch ten times slower.
- */
-const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 'sync', { enumerable: false });
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
 export class LevelDatabase {
@@ -219,9 +212,7 @@ export class LevelDatabase {
     }
     this.#writtenBytes += bytes;
     this.#lastBatchBytes = bytes;
-    await this.#writing(() =>
-      durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]),
-    );
+    await writeLevelBatch(this.#level, operations, durability === 'durable');
     // On macOS, LevelDB's fsync leaves the data in the drive's cache. Node uses F_FULLFSYNC, which flushes all of it.
     if (durability === 'durable' && process.platform === 'darwin')
       await nodeDisk().syncDirectory(this.#options.directory);

@@ -27,7 +27,7 @@ function fault(call: 'batch' | 'open') {
 }
 
 interface LooseLevel {
-  batch(...args: unknown[]): Promise<void>;
+  batch(): { write(options: unknown): Promise<void> };
   open(...args: unknown[]): Promise<void>;
 }
 
@@ -36,12 +36,17 @@ const LooseLevel = Level as unknown as new (...args: unknown[]) => LooseLevel;
 
 /** A LevelDB with injectable faults. */
 class FailingLevel extends LooseLevel {
-  override async batch(...args: unknown[]): Promise<void> {
-    batchOptions.push(args[1]);
-    const met = fault('batch');
-    if (!met || met.written === 'whole') await super.batch(...args);
-    await hold;
-    if (met) throw levelError(met.message);
+  override batch(): ReturnType<LooseLevel['batch']> {
+    const batch = super.batch();
+    const write = batch.write.bind(batch);
+    batch.write = async (options) => {
+      batchOptions.push(options);
+      const met = fault('batch');
+      if (!met || met.written === 'whole') await write(options);
+      await hold;
+      if (met) throw levelError(met.message);
+    };
+    return batch;
   }
 
   override async open(...args: unknown[]): Promise<void> {
@@ -62,7 +67,7 @@ it('an append is synced before it is acknowledged', async () => {
   const shard = await storage.createShard('synced', { cleanup: 'keep' });
   batchOptions.length = 0;
   await storage.append(shard, [record('a')]);
-  expect(batchOptions).toEqual([expect.objectContaining({ sync: true })]);
+  expect(batchOptions).toEqual([{ sync: true }]);
 });
 
 function levelError(message: string): Error {

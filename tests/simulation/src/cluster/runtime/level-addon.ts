@@ -9,10 +9,17 @@ interface Database {
 }
 
 type Snapshot = ReturnType<LevelDatabase['snapshot']>;
-type Operations = { type: 'put'; key: string; value: Buffer }[];
+type Operation = Parameters<LevelDatabase['batch']>[0][number];
 type Iterator = ReturnType<LevelDatabase['iterator']>;
 
+interface Batch {
+  readonly database: Database;
+  readonly operations: Operation[];
+}
+
 const CACHED_MS = 0.1;
+
+const copyOf = (one: Operation): Operation => (one.type === 'put' ? { ...one, value: Buffer.from(one.value) } : one);
 
 export function levelAddon(owner: SimProcess): object {
   const { disk } = owner.machine;
@@ -39,6 +46,8 @@ export function levelAddon(owner: SimProcess): object {
       level.rows.space = disk.freeBytes > 0 ? 'enough' : 'full';
       return work(db);
     });
+  const writeBatch = ({ database, operations }: Batch, options: { sync?: boolean }) =>
+    write(database, options, (db) => db.batch(operations, { sync: options.sync === true }));
   return {
     db_init: (): Database => ({}),
     async db_open(database: Database, directory: string) {
@@ -55,10 +64,13 @@ export function levelAddon(owner: SimProcess): object {
     db_close: () => owner.useThread(CACHED_MS),
     db_get: (database: Database, _flags: number, key: string) =>
       inPool(CACHED_MS, () => open(database).db.get(key)).then((value) => value && Buffer.from(value)),
-    batch_do(database: Database, given: Operations, options: { sync?: boolean }) {
-      const operations = given.map(({ type, key, value }) => ({ type, key, value: value && Buffer.from(value) }));
-      return write(database, options, (db) => db.batch(operations, { sync: options.sync === true }));
-    },
+    batch_do: (database: Database, given: Operation[], options: { sync?: boolean }) =>
+      writeBatch({ database, operations: given.map(copyOf) }, options),
+    batch_init: (database: Database): Batch => ({ database, operations: [] }),
+    batch_put: ({ operations }: Batch, key: string, value: Buffer) =>
+      operations.push(copyOf({ type: 'put', key, value })),
+    batch_del: ({ operations }: Batch, key: string) => operations.push({ type: 'del', key }),
+    batch_write: writeBatch,
     db_clear: (database: Database, bounds: object) => write(database, {}, (db) => db.clear(bounds)),
     db_compact_range: (database: Database) => write(database, { sync: true }, (db) => db.compactRange?.('', '')),
     db_approximate_size: () => owner.useThread(CACHED_MS).then(() => 0),
