@@ -23,7 +23,7 @@ for (const payload of ['ordered', 'paid', 'shipped']) {
 }
 
 const stop = new AbortController();
-for await (const { payload } of storage.consume(shard, { group: 'billing', signal: stop.signal })) {
+for await (const { payload } of storage.consume(shard, { group: 'billing', retry: true, signal: stop.signal })) {
   console.log(`billing read "${payload}"`);
   if (String(payload) === 'shipped') stop.abort();
 }

@@ -1,5 +1,6 @@
 // Exposes the local journal through the ShardStorage interface, which the broker uses.
 
+import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import {
   type AppendOptions,
@@ -37,8 +38,13 @@ export class JournalShardStorage extends ShardStorage {
   #own: Claim | undefined;
 
   /** @internal */
-  constructor(engine: JournalEngine, own?: Claim, onClosed?: () => Promise<void>, logger?: Logger) {
-    super(logger);
+  constructor(
+    engine: JournalEngine,
+    own?: Claim,
+    onClosed?: () => Promise<void>,
+    deps: { readonly logger?: Logger; readonly clock?: Clock } = {},
+  ) {
+    super(deps.logger, deps.clock);
     this.#onClosed = onClosed;
     this.#engine = engine;
     this.#own = own;

@@ -224,7 +224,7 @@ export async function openJournal(
     signal?.removeEventListener('abort', close);
     await release?.();
   };
-  const storage = new JournalShardStorage(engine, undefined, onClosed, deps.logger);
+  const storage = new JournalShardStorage(engine, undefined, onClosed, deps);
   const journal = running(engine, storage, deps.meta);
   if (signal?.aborted) await journal.close();
   signal?.throwIfAborted();

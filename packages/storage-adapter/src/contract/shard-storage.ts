@@ -20,8 +20,8 @@
 import { isDate } from 'node:util/types';
 import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { AssertionFailure } from '@robustmq/stdx/assert';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Logger } from '@robustmq/stdx/logger';
 import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
 import {
@@ -36,10 +36,11 @@ import {
   parseShardId,
 } from './argument-validation.js';
 import type { Capabilities } from './capabilities.js';
+import { BY_PAGE, BY_RECORD, consumeShard, type Granularity } from './consumer.js';
 import { StorageError } from './errors.js';
 import { type FeedHint, parseFeedHints } from './feed-hint.js';
 import { guarded, guardedAppendListener } from './listener-guard.js';
-import { OffsetCommitter } from './offset-committer.js';
+import type { OffsetCommitter } from './offset-committer.js';
 import { PendingCreations } from './pending-creations.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import { parseReclaimRequest, type ReclaimRequest, type ShardSpace } from './reclaim.js';
@@ -123,6 +124,13 @@ export interface FollowOptions extends WatchOptions {
 export interface ConsumeOptions extends Omit<FollowOptions, 'from'> {
   /** The consumer's name, under which its offset is committed. */
   readonly group: string;
+  /**
+   * Retries reads and commits one second after a transient error, for as long as the loop runs. When the loop ends or the
+   * storage closes, one last attempt commits what is finished. Default: false, so any error ends the loop.
+   */
+  readonly retry?: boolean | undefined;
+  /** With `retry`, receives each transient error, including that of the last commit. Default: none. */
+  readonly onError?: ((error: StorageError) => void) | undefined;
 }
 
 /** A consumer group's position in a shard. By convention, it is the next offset to process. */
@@ -147,6 +155,7 @@ export const TOMBSTONE_MS = 24 * 60 * 60 * 1000;
 /** The concurrency for drivers that read each group's offsets separately. */
 const GROUPS_READ_TOGETHER = 256;
 
+const CONSUME_OPTIONS = ['group', 'signal', 'onTrimmed', 'retry', 'onError'];
 const OPTIONS = {
   'createShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
   'ensureShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
@@ -156,7 +165,8 @@ const OPTIONS = {
   'readByTag()': ['tag', 'from', 'maxRecords', 'maxBytes'],
   'watch()': ['signal'],
   'follow()': ['from', 'signal', 'onTrimmed'],
-  'consume()': ['group', 'signal', 'onTrimmed'],
+  'consume()': CONSUME_OPTIONS,
+  'consumePages()': CONSUME_OPTIONS,
   'commitOffsets()': ['generation'],
 };
 
@@ -183,12 +193,19 @@ export abstract class ShardStorage implements AsyncDisposable {
   readonly #creations = new PendingCreations();
   /** Accepted operations that may call the driver again, so it must not be closed yet. */
   readonly #unfinished = new Set<Promise<void>>();
+  readonly #committers = new Set<OffsetCommitter>();
+  readonly #closing = new AbortController();
+  readonly #clock: Clock;
   readonly #logger: Logger | undefined;
   readonly #unknownOptions: UnknownOptions;
 
-  /** The logger receives unknown options, removed retentions and failures of listeners. Default: stderr. */
-  constructor(logger?: Logger) {
+  /**
+   * The logger receives unknown options, removed retentions and failures of listeners. Default: stderr. The clock times
+   * the retries of consumers. Default: the system clock.
+   */
+  constructor(logger?: Logger, clock?: Clock) {
     this.#logger = typeof logger?.warn === 'function' ? logger : undefined; // a subclass may pass on its own arguments
+    this.#clock = typeof clock?.setTimer === 'function' ? clock : systemClock;
     this.#unknownOptions = new UnknownOptions(this.#logger);
   }
 
@@ -496,7 +513,7 @@ export abstract class ShardStorage implements AsyncDisposable {
       const { signal, onTrimmed } = check.object('options', given);
       this.#checkOptions('follow()', given);
       if (onTrimmed !== undefined) check.function('onTrimmed', onTrimmed);
-      return this.#records(id, parseFrom(given), { signal: check.signal('signal', signal), onTrimmed });
+      return this.#iterate(id, BY_RECORD, parseFrom(given), { signal: check.signal('signal', signal), onTrimmed });
     }
     const from = parseOffsetArgument('from', given);
     const { onRecords, onError } = toFollowHandler(handler);
@@ -507,23 +524,24 @@ export abstract class ShardStorage implements AsyncDisposable {
     );
   }
 
-  async *#records(
+  async *#iterate<Value>(
     shard: ShardId,
+    { split, offsetAfter }: Granularity<Value>,
     from: Offset | undefined,
     { signal, onTrimmed }: FollowOptions,
-  ): AsyncGenerator<StoredRecord> {
+  ): AsyncGenerator<Value> {
     let next = from ?? (await this.describeShard(shard)).logStart;
-    const source: Source<StoredRecord> = (emit, onError) => {
-      const onRecords = async ({ records }: ReadResult): Promise<void> => {
-        for (const record of records) await emit(record);
+    const source: Source<Value> = (emit, onError) => {
+      const onRecords = async (page: ReadResult): Promise<void> => {
+        for (const value of split(page)) await emit(value);
       };
       return this._follow(shard, next, toFollowHandler({ onRecords, onError }));
     };
     while (this.state === 'open') {
       try {
-        for await (const record of this.#subscriptions.iterate(shard, source, signal)) {
-          next = (record.offset + 1) as Offset; // at most the log end
-          yield record;
+        for await (const value of this.#subscriptions.iterate(shard, source, signal)) {
+          next = offsetAfter(value);
+          yield value;
         }
         return;
       } catch (error) {
@@ -541,42 +559,63 @@ export abstract class ShardStorage implements AsyncDisposable {
    * Like follow(), but starts at the group's committed offset, or else at the log start. A record is committed in the
    * background once the loop asks for the next one, so delivery is at least once: a record whose iteration throws or
    * breaks is delivered again. To stop without a repeat, abort the signal and let the loop end before close(). Run one
-   * consumer for each group and shard. Errors: those of follow() and commitOffsets().
+   * consumer for each group and shard. Errors: those of follow() and commitOffsets(); with `retry`, only permanent ones.
    */
   consume(shard: string, options: ConsumeOptions): AsyncIterableIterator<StoredRecord> {
-    const id = this.#target(shard);
-    const { group, signal, onTrimmed } = check.object('options', options);
-    this.#checkOptions('consume()', options);
-    if (onTrimmed !== undefined) check.function('onTrimmed', onTrimmed);
-    return this.#consume(id, { group: parseGroup(group), signal: check.signal('signal', signal), onTrimmed });
+    return this.#consume('consume()', BY_RECORD, shard, options);
   }
 
-  async *#consume(shard: ShardId, { group, signal, onTrimmed }: ConsumeOptions): AsyncGenerator<StoredRecord> {
-    const from = (await this.committedOffsets(group)).find((entry) => entry.shard === shard)?.offset;
-    if (this.#state !== 'open') return;
-    // An offset committed for a deleted shard would skip records of the next shard with its name.
-    let isGone = false;
-    const onGone = (): void => {
-      isGone = true;
+  /**
+   * Like consume(), but yields pages of at least one record. A page is committed once the loop asks for the next one, so
+   * all records of a page whose iteration throws or breaks are delivered again. Errors: those of consume().
+   */
+  consumePages(shard: string, options: ConsumeOptions): AsyncIterableIterator<ReadResult> {
+    return this.#consume('consumePages()', BY_PAGE, shard, options);
+  }
+
+  #consume<Value>(
+    call: keyof typeof OPTIONS,
+    granularity: Granularity<Value>,
+    name: string,
+    given: ConsumeOptions,
+  ): AsyncGenerator<Value> {
+    const shard = this.#target(name);
+    const { signal, onTrimmed, retry = false, onError } = check.object('options', given);
+    this.#checkOptions(call, given);
+    if (onTrimmed !== undefined) check.function('onTrimmed', onTrimmed);
+    if (onError !== undefined) check.function('onError', onError);
+    const group = parseGroup(given.group);
+    const options = {
+      signal: check.signal('signal', signal),
+      onTrimmed,
+      retry: check.boolean('retry', retry),
+      onError: onError && guarded('onError', onError, this.#logger),
     };
-    const unsubscribe = this.#subscriptions.add(shard, () => () => {}, onGone);
-    const committer = new OffsetCommitter(async (offset) => {
-      if (!isGone && this.#state === 'open') await this.commitOffsets(group, [{ shard, offset }]);
+    return consumeShard(shard, options, {
+      clock: this.#clock,
+      closing: this.#closing.signal,
+      committers: this.#committers,
+      offsetAfter: granularity.offsetAfter,
+      committed: async () => (await this.committedOffsets(group)).find((entry) => entry.shard === shard)?.offset,
+      logStart: async () => (await this.describeShard(shard)).logStart,
+      incarnation: () => this.shardIncarnation(shard),
+      follow: (from, following) => this.#iterate(shard, granularity, from, following),
+      commit: (offset) =>
+        this.#state === 'open'
+          ? this.commitOffsets(group, [{ shard, offset }])
+          : this.#unlessFenced(() => this._commitOffsets(group, [{ shard, offset }], 0)),
+      subscribe: (listener) => this.#subscriptions.add(shard, () => () => {}, listener),
     });
-    const skipTrimmed = (next: Offset, logStart: Offset): void => {
-      onTrimmed?.(next, logStart);
-      committer.advance(logStart);
-    };
-    using linked = new LinkedAbortController(signal, committer.failed);
-    const stop = linked.signal;
-    try {
-      for await (const record of this.#records(shard, from, { signal: stop, onTrimmed: onTrimmed && skipTrimmed })) {
-        yield record;
-        committer.advance(record.offset + 1);
-      }
-    } finally {
-      await committer.flush().finally(unsubscribe);
-    }
+  }
+
+  /**
+   * Returns a value that differs once the shard has been deleted, even if it is created again. Only a driver that can
+   * miss a deletion during an outage overrides it.
+   *
+   * @internal
+   */
+  async shardIncarnation(_shard: ShardId): Promise<string | undefined> {
+    return undefined;
   }
 
   /**
@@ -653,8 +692,10 @@ export abstract class ShardStorage implements AsyncDisposable {
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
+    this.#closing.abort();
     this.#subscriptions.close();
     try {
+      for (const committer of this.#committers) await committer.settled();
       while (this.#unfinished.size > 0) await Promise.allSettled(this.#unfinished);
       await this._close();
     } finally {
@@ -684,8 +725,11 @@ export abstract class ShardStorage implements AsyncDisposable {
     return parseExistingShard(shard);
   }
 
-  async #write(act: () => Promise<void>): Promise<void> {
-    this.#assertOpen();
+  #write(act: () => Promise<void>): Promise<void> {
+    return this.#state === 'open' ? this.#unlessFenced(act) : Promise.reject(closed());
+  }
+
+  async #unlessFenced(act: () => Promise<void>): Promise<void> {
     const claim = this.#claim;
     if (claim?.fence) throw claim.fence;
     try {

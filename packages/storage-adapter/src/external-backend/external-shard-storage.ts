@@ -94,7 +94,7 @@ export class ExternalShardStorage extends ShardStorage {
 
   /** @internal */
   constructor(engine: ExternalEngine, options: ResolvedExternalStorageOptions, deps: ExternalStorageDeps) {
-    super(deps.logger);
+    super(deps.logger, deps.clock);
     const { clock, logger = nullLogger } = deps;
     this.capabilities = {
       durability: engine.durability,
@@ -307,6 +307,11 @@ export class ExternalShardStorage extends ShardStorage {
 
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
     return this.#ends.listen(shard, listener);
+  }
+
+  /** @internal */
+  override async shardIncarnation(shard: ShardId): Promise<string | undefined> {
+    return await this.#engine.incarnationOf(shard);
   }
 
   protected override _follow(shard: ShardId, from: Offset, handler: FollowHandler | FollowListener): () => void {

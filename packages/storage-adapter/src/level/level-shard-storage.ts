@@ -128,7 +128,7 @@ export class LevelShardStorage extends ShardStorage {
     catalogue: LevelCatalogue;
     generations: Map<string, number>;
   }) {
-    super(parts.deps.logger);
+    super(parts.deps.logger, parts.deps.clock);
     const { options, deps, database, catalogue, generations } = parts;
     this.#clock = deps.clock;
     this.#logger = deps.logger ?? nullLogger;

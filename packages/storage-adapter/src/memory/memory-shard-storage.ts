@@ -54,7 +54,7 @@ export class MemoryShardStorage extends ShardStorage {
   /** Errors: INVALID_ARGUMENT. */
   constructor(deps: MemoryShardStorageDeps = {}) {
     const { clock, firstOffset, logger } = resolveDriverOptions(deps);
-    super(logger);
+    super(logger, clock);
     new UnknownOptions(logger).check('MemoryShardStorage', deps, ['shards', ...DRIVER_OPTIONS]);
     if (deps.shards !== undefined && !(deps.shards instanceof MemoryShards))
       throw check.error('shards', deps.shards, 'a MemoryShards');

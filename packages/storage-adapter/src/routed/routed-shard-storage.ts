@@ -163,6 +163,11 @@ export class RoutedShardStorage extends ShardStorage {
     return this.#of(shard).watch(shard, listener);
   }
 
+  /** @internal */
+  override async shardIncarnation(shard: ShardId): Promise<string | undefined> {
+    return await this.#of(shard).shardIncarnation?.(shard); // a driver may extend the class of an earlier release
+  }
+
   protected override _follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
     return this.#of(shard).follow(shard, from, listener);
   }

@@ -51,6 +51,21 @@ export function followSuite(context: SuiteContext): void {
       expect(await consumeUntil('billing', 'd', 'abort')).toBe('d');
     });
 
+    it('commits only the pages that a consumer has finished', async () => {
+      const shard = await context.shard();
+      await context.append(shard, 'a', 'b');
+      const stop = new AbortController();
+      const options = { group: 'upload', retry: true, signal: stop.signal };
+      for await (const _ of context.storage.consumePages(shard, options)) break;
+      const seen: string[] = [];
+      for await (const { records, next, end } of context.storage.consumePages(shard, options)) {
+        seen.push(...texts(records));
+        if (next === end) stop.abort();
+      }
+      expect(seen).toEqual(['a', 'b']);
+      expect(await context.storage.committedOffsets('upload')).toEqual([{ shard, offset: 2 }]);
+    });
+
     it('delivers existing and new records from all writers, once and in order, until stopped', async () => {
       const [one = context.storage, other = one] = await context.openMany(2);
       const shard = await context.shard();
