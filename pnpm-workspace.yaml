@@ -21,6 +21,7 @@ catalog:
   aedes: 1.2.0
   aedes-stats: 4.0.0
   esbuild: 0.28.2
+  etcd3: 1.1.2
   fast-check: 4.10.2
   ioredis: 6.0.0
   jest: 30.5.2

@@ -5,18 +5,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as grpc from '@grpc/grpc-js';
-import { describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import * as clock from '@robustmq/stdx/clock';
+import { Etcd3 } from 'etcd3';
 import * as client from '../src/client/index.js';
 import * as door from '../src/index.js';
 import { EtcdServer, etcdInstalled } from '../src/testing/etcd-server.js';
 import * as testing from '../src/testing/index.js';
+import { freeAddress } from './free-address.js';
 
 const DOORS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   '@robustmq/meta-raft': { ...door },
   '@robustmq/meta-raft/client': { ...client },
   '@robustmq/meta-raft/testing': { ...testing },
   '@robustmq/stdx/clock': { ...clock },
+  etcd3: { Etcd3 },
 };
 
 const AsyncFunction = Object.getPrototypeOf(async () => {}).constructor as new (
@@ -44,6 +47,55 @@ async function programs(): Promise<string[]> {
   const readme = await readFile(fileURLToPath(new URL('../README.md', import.meta.url)), 'utf8');
   return [...readme.matchAll(/^```(?:ts|js)\n(.*?)^```/gms)].map((match) => match[1] ?? '');
 }
+
+async function programWith(words: string): Promise<string> {
+  return (await programs()).find((program) => program.includes(words)) ?? '';
+}
+
+describe.each([undefined, 'shared'])('README.md, against a node with the secret %s', (secret) => {
+  const process = { pid: 1, env: { CLUSTER_SECRET: secret } };
+  let address: string;
+  let directory: string;
+  let node: Awaited<ReturnType<typeof door.startMeta>>;
+  const clientWith = async (words: string) => (await programWith(words)).replace(/\['127.*?\]/, `['${address}']`);
+
+  beforeAll(async () => {
+    address = await freeAddress();
+    directory = await mkdtemp(join(tmpdir(), 'meta-readme-'));
+    node = await door.startMeta({
+      nodeId: 1,
+      peers: { 1: address },
+      bind: address,
+      directory,
+      ...(secret && { secret }),
+    });
+  });
+  afterAll(async () => {
+    await node.close();
+    await rm(directory, { recursive: true, force: true });
+  });
+
+  it('keeps a counter exact with a lock, and rejects the write of a holder that has lost it', async () => {
+    const program = await clientWith('campaign(');
+    const printed = await Promise.all([1, 2, 3, 4].map(() => run(program, { process })));
+    expect(printed.flat(2).sort()).toEqual([1, 2, 3, 4]);
+    const losing = program.replace('try {', '$& await meta.delete(key);');
+    expect(await run(losing, { process })).toEqual([['the lock was lost']]);
+  });
+
+  it('serves the etcd3 package', async () => {
+    const more = `
+      await etcd.stm().transact(async (tx) => tx.put('copy').value(await tx.get('settings')));
+      const election = etcd.election('jobs');
+      const elected = await election.campaign('me').wait();
+      const observer = await election.observe();
+      console.log(await etcd.get('copy').json(), observer.leader());
+      await observer.cancel();
+      await elected.resign();`;
+    const program = (await clientWith('Etcd3')).replace('etcd.close()', `${more}$&`);
+    expect(await run(program, { process })).toEqual([[{ workers: 4 }], [{ workers: 4 }, 'me']]);
+  });
+});
 
 describe('README.md', () => {
   it('embeds one node, twice on the same directory', async () => {
@@ -86,7 +138,7 @@ describe('README.md', () => {
   });
 
   it('tests without Raft', async () => {
-    const memory = (await programs())[4] ?? '';
+    const memory = await programWith('createMemoryMeta');
     expect(await run(memory, { Buffer })).toEqual([[undefined]]);
   });
 });
