@@ -6,7 +6,8 @@ import { connect } from 'robustmq/client';
 const client = await connect({ url: (process.env.MQTT_URL ?? 'mqtt://127.0.0.1:1883').split(',') });
 for (const name of ['SIGTERM', 'SIGINT']) process.once(name, () => client.close());
 
-// Resolving acknowledges the job, and throwing retries it.
+// Resolving acknowledges the job, and throwing retries it. A job can run twice, so pass the `idempotencyKey` of the second
+// argument to whatever must happen only once.
 async function handle({ topicName, payload }, { signal }) {
   console.log(`started ${topicName}`);
   await setTimeout(JSON.parse(payload).seconds * 1000, undefined, { signal });

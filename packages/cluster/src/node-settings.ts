@@ -2,6 +2,7 @@
 
 import { type LoadedConfig, loadConfig, parseAddress, publicName } from '@robustmq/node-runtime';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { ClusterError, type ClusterErrorCode, check } from './errors.js';
 import type { ClusterBrokerOptions, JoiningBrokerOptions } from './options.js';
 
@@ -122,5 +123,5 @@ function codeOf(error: unknown): ClusterErrorCode {
   if (!(error instanceof CodedError)) return 'FAILED';
   // Without a cause, every component has started but a health check fails.
   if (error.code === 'START_FAILED') return error.cause === undefined ? 'UNAVAILABLE' : codeOf(error.cause);
-  return CODES[error.code] ?? (error.next === 'later' || error.next === 'elsewhere' ? 'UNAVAILABLE' : 'FAILED');
+  return CODES[error.code] ?? (['later', 'elsewhere'].includes(lastFailureOf(error).next) ? 'UNAVAILABLE' : 'FAILED');
 }

@@ -1,6 +1,7 @@
 // Exposes the local journal through the ShardStorage interface, which the broker uses.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { failedHalfway, withOutcomeOfCause } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import {
   type AppendOptions,
@@ -64,30 +65,30 @@ export class JournalShardStorage extends ShardStorage {
   }
 
   protected override async _claim(epoch: number): Promise<void> {
-    await this.#engine.claim({ epoch });
+    await this.#engine.claim({ epoch }).catch(failedWrite);
     this.#own = { epoch };
   }
 
   protected override async _claimAs(claim: WriterClaim): Promise<void> {
-    await this.#engine.claim(claim);
+    await this.#engine.claim(claim).catch(failedWrite);
     this.#own = claim;
   }
 
   protected override async _fence(claim: WriterClaim): Promise<void> {
-    await this.#engine.fence(claim, this.#own);
+    await this.#engine.fence(claim, this.#own).catch(failedWrite);
   }
 
   protected override _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
-    return this.#engine.createShard(shard, { config, by: this.#own, keepExisting: false });
+    return this.#engine.createShard(shard, { config, by: this.#own, keepExisting: false }).catch(failedWrite);
   }
 
   protected override _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
-    return this.#engine.createShard(shard, { config, by: this.#own, keepExisting: true });
+    return this.#engine.createShard(shard, { config, by: this.#own, keepExisting: true }).catch(failedWrite);
   }
 
   protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
-    await this.#engine.deleteShard(shard, this.#own);
-    if (!options.keepOffsets) await this.#engine.claims.offsetsOf(this.#own).deleteShard(shard);
+    await this.#engine.deleteShard(shard, this.#own).catch(failedWrite);
+    if (!options.keepOffsets) await this.#engine.claims.offsetsOf(this.#own).deleteShard(shard).catch(failedHalfway);
   }
 
   protected override _onShardGone(shard: ShardId, listener: (error: StorageError) => void): () => void {
@@ -122,7 +123,10 @@ export class JournalShardStorage extends ShardStorage {
     if (refusal) return Promise.reject(refusal);
     if (!handle.log.isReplicated) return handle.log.append(records, options);
     const appended = handle.log.append(records, options, this.#engine.quorumShortage(handle));
-    return appended.catch(async (error: unknown) => Promise.reject(await this.#engine.confirmed(handle, error)));
+    return appended.catch(async (error: unknown) => {
+      const confirmed = await this.#engine.confirmed(handle, error);
+      throw confirmed === error ? error : withOutcomeOfCause(confirmed);
+    });
   }
 
   protected override async _read(shard: ShardId, options: ReadOptions): Promise<ReadResult> {
@@ -160,7 +164,7 @@ export class JournalShardStorage extends ShardStorage {
   }
 
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {
-    return this.#engine.trim(shard, before, this.#own);
+    return this.#engine.trim(shard, before, this.#own).catch(failedWrite);
   }
 
   protected override _commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void> {
@@ -182,4 +186,8 @@ export class JournalShardStorage extends ShardStorage {
   protected override _close(): Promise<void> {
     return this.#engine.close().finally(this.#onClosed);
   }
+}
+
+function failedWrite(error: unknown): never {
+  throw withOutcomeOfCause(error);
 }

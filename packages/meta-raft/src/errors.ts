@@ -3,10 +3,10 @@ import { CodedError, type CodedErrorOptions, type ErrorCatalogue, type NextStep 
 import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 
 export const META_ERRORS = {
-  NOT_LEADER: { next: 'elsewhere', when: 'this node is not the leader of the group; nothing was done' },
+  NOT_LEADER: { next: 'elsewhere', when: 'this node is not the leader of the group' },
   UNAVAILABLE: {
     next: 'later',
-    when: 'no leader is known, no endpoint is reachable, or a membership change is in progress; nothing was done',
+    when: 'no leader is known, no endpoint is reachable, or a membership change is in progress',
   },
   DEADLINE: { next: 'unknown', when: 'the request timed out; the change may still be applied' },
   OUTCOME_UNKNOWN: {

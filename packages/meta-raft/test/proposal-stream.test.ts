@@ -340,7 +340,10 @@ describe('a stream of proposals', () => {
     const client = connect([server]);
     const waiting = client.put('a', VALUE);
     await held.hold(1);
+    held.asked[0]?.answer(DONE); // the client's registration
+    await held.hold(2);
     await client.close();
-    await expect(waiting).rejects.toMatchObject({ code: 'CLOSED' });
+    await expect(waiting).rejects.toMatchObject({ code: 'CLOSED', next: 'unknown' });
+    await expect(client.put('b', VALUE)).rejects.toMatchObject({ code: 'CLOSED', next: 'never' });
   });
 });

@@ -824,7 +824,7 @@ export class Broker implements AsyncDisposable {
   /**
    * Publishes a message. At QoS 0, resolves immediately. At QoS 1 and 2, resolves when the message is stored for its
    * persistent subscribers. After close(), no client receives the message. As long as storage is open, it is still
-   * stored if needed. Errors: TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (not stored after
+   * stored if needed. Errors: TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (failed after
    * close()), StorageError. Only StorageError can cause an unhandled rejection.
    */
   publish(message: ApplicationMessage): Promise<void> {

@@ -18,8 +18,10 @@ import type { ShutdownWills } from './engine/session-lifecycle/shutdown-wills.js
 import type { StreamChanges } from './engine/shard-lifecycle/stream-changes.js';
 import type { SubscriptionRecheck } from './engine/subscribe/subscription-recheck.js';
 import { pauseCounts } from './limits/backpressure-gate.js';
+import type { UnmatchedJobLog } from './limits/unmatched-job-log.js';
 import type { EngineQueries } from './operations/admin/engine-queries.js';
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
+import { idempotencyKeyOf } from './protocol/idempotency-key.js';
 import type { DelayedPublisher } from './publishing/delayed/delayed-publisher.js';
 import type { DelayedStore } from './publishing/delayed/delayed-store.js';
 import type { Dispatcher } from './publishing/publish/dispatcher.js';
@@ -30,6 +32,7 @@ import type { InProcessConsumers } from './publishing/streams/in-process-consume
 import type { ReplaySubscriptions } from './publishing/streams/replay-subscriptions.js';
 import type { StreamReader } from './publishing/streams/stream-reader.js';
 import type { DeliveryStats } from './sessions/delivery/delivery-stats.js';
+import type { LocalMessage } from './sessions/delivery/in-process-message-types.js';
 import type { QueueMemoryBudget } from './sessions/delivery/queue-memory-budget.js';
 import { QUEUE_MEMBER } from './sessions/delivery/share-group-member.js';
 import type { CursorCommitter } from './sessions/state/cursor-committer.js';
@@ -50,6 +53,8 @@ interface EngineDeps {
   readonly publishPath: PublishPath;
   readonly delayed: DelayedPublisher;
   readonly dispatcher: Dispatcher;
+  readonly sharePolicies: { readonly hasQueues: boolean };
+  readonly unmatchedJobs: UnmatchedJobLog;
   readonly consumers: InProcessConsumers;
   readonly streamReader: StreamReader;
   readonly workerRegistry: WorkerRegistry;
@@ -148,11 +153,19 @@ export class Engine implements SessionEngine {
   publish: SessionEngine['publish'] = async (message) => {
     const { publishPath, delayed, delayMaxSeconds } = this.#deps;
     const address = requireDelayedTopic(message.topicName, delayMaxSeconds);
+    this.#warnIfUnmatchedJob(message, address?.topicName ?? message.topicName);
     if (address === undefined) return publishPath.publishLocal(message);
     const { topicName, delaySeconds } = address;
     if (delaySeconds === 0) return publishPath.publishLocal({ ...message, topicName });
     return delayed.publishLocal({ ...message, topicName }, delaySeconds);
   };
+
+  /** Without a queue or a key, the program uses plain publish and subscribe, where having no subscriber is normal. */
+  #warnIfUnmatchedJob({ topicName, qos, retain, properties }: LocalMessage, target: string): void {
+    const { sharePolicies, dispatcher, unmatchedJobs } = this.#deps;
+    const mayBeJob = qos > 0 && (sharePolicies.hasQueues || idempotencyKeyOf(properties) !== undefined);
+    if (mayBeJob && dispatcher.isUnmatched({ topicName: target, retain })) unmatchedJobs.warn(topicName);
+  }
 
   subscribe: SessionEngine['subscribe'] = (topicFilter, listener, from = 'all brokers') => {
     const { dispatcher, cluster } = this.#deps;

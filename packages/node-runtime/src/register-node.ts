@@ -8,6 +8,7 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { later } from '@robustmq/stdx/dual-clock-timestamp';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { retry } from '@robustmq/stdx/retry';
@@ -137,7 +138,7 @@ class Registration implements NodeRegistration {
       delays: backoff,
       signal,
       // If the failed attempt did write the record, the record has this process's incarnation and may be overwritten.
-      isRetryable: (error) => error instanceof CodedError && (error.next === 'later' || error.next === 'unknown'),
+      isRetryable: (error) => error instanceof CodedError && ['later', 'unknown'].includes(lastFailureOf(error).next),
       onRetry: (error) => {
         this.#note(errorMessage(error));
         if (backoff.attempts === 1)

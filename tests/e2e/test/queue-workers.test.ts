@@ -15,6 +15,7 @@ import { freePort, repositoryRoot, ServerProcess } from '../src/server-process.j
 afterAll(cleanUp);
 
 const EXAMPLE = join(repositoryRoot, 'examples/queue-workers');
+const CLIENT = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/api/client/index.js')).href;
 const env = { ...process.env, PYTHONPATH: join(homedir(), '.cache/robustmq/paho-2') };
 const hasPaho = spawnSync('python3', ['-c', 'import paho.mqtt.enums'], { env }).status === 0;
 if (!hasPaho) process.stderr.write('skipped: the Python worker, because Paho 2 is not installed\n');
@@ -80,8 +81,7 @@ it.concurrent('The MQTT.js worker loses no job to a kill, a stop, a failure or a
   exercise([process.execPath, '--input-type=module', '-e', readFileSync(join(EXAMPLE, 'worker.mjs'), 'utf8')]));
 
 it.concurrent("The client's worker loses no job to a kill, a stop, a failure or a server restart", () => {
-  const library = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/api/client/index.js')).href;
-  const source = readFileSync(join(EXAMPLE, 'client-worker.mjs'), 'utf8').replace('robustmq/client', library);
+  const source = readFileSync(join(EXAMPLE, 'client-worker.mjs'), 'utf8').replace('robustmq/client', CLIENT);
   return exercise([process.execPath, '--input-type=module', '-e', source]);
 });
 
@@ -89,3 +89,42 @@ it.concurrent("The client's worker loses no job to a kill, a stop, a failure or 
   'The Paho worker loses no job to a kill, a stop, a failure or a server restart',
   () => exercise(['python3', join(EXAMPLE, 'worker.py')]),
 );
+
+it.concurrent('A producer with keys gets each order charged once through two kills of the server', async () => {
+  const dataPath = mkdtempSync(join(tmpdir(), 'robustmq-orders-'));
+  cleanups.push(() => rm(dataPath, { recursive: true, force: true, maxRetries: 3 }));
+  const bind = `127.0.0.1:${await freePort()}`;
+  const startServer = async () => {
+    const started = new ServerProcess({
+      dataPath,
+      set: { 'mqtt.listeners.tcp.bind': bind, 'queues.billing.filter': 'orders/#' },
+    });
+    cleanups.push(() => started.end('SIGKILL'));
+    await started.ready();
+    return started;
+  };
+  let server = await startServer();
+  await using client = await (await import(CLIENT)).connect({ url: `mqtt://${bind}`, logger: {} });
+  const orders = Array.from({ length: 600 }, (_, i) => `order-${i}`);
+  const publish = (id: string) => client.publish({ topicName: 'orders/new', payload: id, qos: 1, idempotencyKey: id });
+  for (const half of [orders.slice(0, 300), orders.slice(300)]) {
+    const calls = half.slice(0, 200).map(publish);
+    await calls[0];
+    const killed = server.end('SIGKILL');
+    calls.push(...half.slice(200).map(publish));
+    await killed;
+    server = await startServer();
+    await Promise.all(calls);
+  }
+  await publish('last');
+  const charges = new Map<string, string>();
+  await new Promise((resolve) =>
+    client.work(
+      'billing',
+      'orders/#',
+      ({ payload }: { payload: Buffer }, { idempotencyKey }: { idempotencyKey: string }) =>
+        String(payload) === 'last' ? resolve(undefined) : charges.set(idempotencyKey, String(payload)),
+    ),
+  );
+  expect([...charges.values()]).toEqual(orders);
+});

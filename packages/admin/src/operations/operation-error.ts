@@ -1,6 +1,7 @@
 // The error of an operation or of an HTTP request.
 
 import { CodedError, errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { z } from 'zod';
 import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
@@ -112,6 +113,6 @@ export function invalidInput(error: z.ZodError): OperationError {
 /** Converts any error: to UNAVAILABLE if it is retryable, otherwise to INTERNAL_ERROR. */
 export function asOperationError(error: unknown): OperationError {
   if (error instanceof OperationError) return error;
-  if (error instanceof CodedError && error.next !== 'never') return unavailable(errorMessage(error));
+  if (error instanceof CodedError && lastFailureOf(error).next !== 'never') return unavailable(errorMessage(error));
   return new OperationError('INTERNAL_ERROR', errorMessage(error));
 }

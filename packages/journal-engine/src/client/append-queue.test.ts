@@ -147,3 +147,20 @@ it.each([
   for (const bytes of [13, 13, 13, 100_000]) append(bytes);
   expect(connection.sent.map(({ recordCount }) => recordCount)).toEqual(expected);
 });
+
+it.each([
+  ['written', 'unknown'],
+  ['unsent', 'later'],
+] as const)('a refused retry of an append that was %s has next: %s', async (fate, next) => {
+  const connection = new HeldConnection();
+  const { queue, clock } = queueOf(connection);
+  const appended = queue.append([record], {}, 13);
+  queue.pump();
+  await turn();
+  const group = connection.sent[0] as ShardAppendBatch;
+  group.fate = fate;
+  queue.lost(new StorageError('UNAVAILABLE', 'the connection broke'));
+  await clock.advanceAndSettle(250);
+  queue.settled(group, group.attempt, { kind: 'refused', error: new StorageError('OVERLOADED', 'busy') });
+  await expect(appended).rejects.toMatchObject({ code: 'OVERLOADED', next });
+});

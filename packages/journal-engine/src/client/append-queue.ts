@@ -20,6 +20,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import {
   type AppendOptions,
   type AppendRecord,
@@ -41,6 +42,14 @@ const ALL_IN_FLIGHT_MAX = 256;
  * so its requests would otherwise multiply with their number.
  */
 const PARTITION_GROUP_BYTES = 64 * 1024;
+/** Refusals that also hold for earlier attempts: the journal has looked for a duplicate, or could not have one. */
+const CONCLUSIVE_CODES: ReadonlySet<StorageError['code']> = new Set([
+  'END_MOVED',
+  'DISK_FULL',
+  'SHARD_NOT_FOUND',
+  'RECORD_TOO_LARGE',
+  'INVALID_ARGUMENT',
+]);
 
 export interface AppendQueueDeps {
   readonly clock: Clock;
@@ -216,10 +225,10 @@ export class AppendQueue {
 
   #refused(group: ShardAppendBatch, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
-    if (group.origin === 'gathered') {
-      group.reject(this.#refusal ?? error);
-      this.#refusal ??= error;
-    } else group.reject(error);
+    const reason = group.origin === 'gathered' ? (this.#refusal ?? error) : error;
+    if (group.origin === 'gathered') this.#refusal = reason;
+    const mayBeStored = error.next === 'unknown' || (group.isInDoubt && !CONCLUSIVE_CODES.has(error.code));
+    group.reject(mayBeStored ? withUnknownOutcome(reason) : reason);
     if (error.code === 'SHARD_NOT_FOUND') this.#deps.forgetWriter(this.shard);
   }
 
@@ -254,6 +263,7 @@ export class AppendQueue {
     for (const group of this.#sent) {
       group.attempt++;
       group.gap = undefined;
+      group.isInDoubt = group.fate === 'written';
     }
     this.#waiting = [...this.#takeSent(), ...this.#waiting];
     if (this.#writer.kind === 'known') this.#writer = { kind: 'unknown' };

@@ -37,3 +37,22 @@ it('reports a failed handshake even if the last node that it tried is down', asy
   await clock.advanceAndSettle(2_000);
   expect(await result).toMatchObject({ code: 'UNAVAILABLE', message: 'bad certificate' });
 });
+
+it.each([
+  ['lost', 'unknown'],
+  ['unsent', 'later'],
+])('a write whose first attempt was %s fails with next: %s', async (first, next) => {
+  const clock = new ManualClock();
+  const fates = [first];
+  const result = new RetryingCaller(
+    { requestTimeoutMs: 1_000, attemptTimeoutMs: 1_000 },
+    { clock, prng: createPrng('test') },
+  )
+    .write(
+      async () => ({}) as NodeConnection, // the call does not use it
+      () => Promise.reject({ error: new StorageError('UNAVAILABLE', 'down'), fate: fates.pop() ?? 'unsent' }),
+    )
+    .catch((error: unknown) => error);
+  await clock.advanceAndSettle(2_000);
+  expect(await result).toMatchObject({ code: 'UNAVAILABLE', next });
+});

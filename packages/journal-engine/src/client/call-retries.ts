@@ -3,6 +3,7 @@
 import { FailoverErrors } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Prng } from '@robustmq/stdx/prng';
 import { retry } from '@robustmq/stdx/retry';
 import { StorageError } from '@robustmq/storage-adapter';
@@ -83,6 +84,26 @@ export class RetryingCaller {
     const response = await keepProcessAliveFor(this.#clock, attempts);
     if (retries > 0) this.#onWaiting?.(undefined);
     return response;
+  }
+
+  /** Like retry(), but the error has `next: 'unknown'` if any attempt may have changed something. */
+  async write<Response>(
+    find: (attempt: number) => Promise<NodeConnection>,
+    call: (connection: NodeConnection, timeoutMs: number) => Promise<Response>,
+    onRetry?: () => void,
+  ): Promise<Response> {
+    let mayBeApplied = false;
+    const attempt: typeof call = (connection, timeoutMs) =>
+      call(connection, timeoutMs).catch((thrown: unknown) => {
+        // A node also answers UNAVAILABLE if its own write to the metadata got no response.
+        mayBeApplied ||= errorOf(thrown).code === 'UNAVAILABLE' && Object(thrown).fate !== 'unsent';
+        throw thrown;
+      });
+    try {
+      return await this.retry(find, attempt, onRetry);
+    } catch (error) {
+      throw mayBeApplied ? withUnknownOutcome(error) : error;
+    }
   }
 }
 

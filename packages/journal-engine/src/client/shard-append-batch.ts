@@ -44,6 +44,8 @@ export class ShardAppendBatch {
   recordBytes = 0;
   /** `written`: the group may have reached a journal node. */
   fate: 'unsent' | 'written' = 'unsent';
+  /** Whether an attempt before the current one may have been stored. */
+  isInDoubt = false;
   /**
    * Set if the journal rejected this group because an earlier group is missing. The error is held here while the
    * outcome of the earlier group is unknown.

@@ -32,6 +32,7 @@ import {
 } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, keepProcessAlive } from '@robustmq/stdx/clock';
+import { withOutcomeOfCause } from '@robustmq/stdx/internal/unknown-outcome';
 import {
   type Claim,
   type GroupOffset,
@@ -320,7 +321,7 @@ export class GroupOffsets {
       if (shards.length > 0) await this.#deleteShards(new Set(shards.map(({ shard }) => shard)));
       for (const { resolve } of waiters()) resolve();
     } catch (error) {
-      const refused = toStorageError(error);
+      const refused = withOutcomeOfCause(toStorageError(error));
       for (const { reject } of waiters()) reject(refused);
     }
   }
@@ -371,7 +372,7 @@ export class GroupOffsets {
     try {
       await this.#put(parts);
     } catch (error) {
-      const refused = toStorageError(error);
+      const refused = withOutcomeOfCause(toStorageError(error));
       if (refused.code !== 'INVALID_ARGUMENT') throw refused;
       const [first, ...others] = parts;
       if (first && others.length === 0) refuse(first.commit, refused);

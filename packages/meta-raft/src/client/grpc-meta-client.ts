@@ -44,6 +44,7 @@ import type { SubmitOptions } from './proposal-stream.js';
 import { ProposalStreamPool } from './proposal-stream-pool.js';
 import { RequestSequence } from './request-sequence.js';
 import type { Attempt } from './retry.js';
+import { afterAmbiguousWrite } from './retry.js';
 import { ambiguousRetry, isAppliedAtMostOnce } from './retry-safety-rules.js';
 import { UnknownCallOptions } from './unknown-call-options.js';
 import { WatchMonitor } from './watch-monitor.js';
@@ -314,15 +315,21 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
         options.signal,
       );
     const identity = this.#requests.begin();
+    let mayBeApplied = false;
     try {
       return await this.#calls.attempts(
         options,
         (error) => repeats || twice === 'harmless' || error.next !== 'unknown',
         (attempt) => {
           if (tally) tally.ambiguous = attempt.ambiguous;
-          return call(attempt, { ...identity, attempt: 1 + attempt.ambiguous });
+          return call(attempt, { ...identity, attempt: 1 + attempt.ambiguous }).catch((error: unknown) => {
+            mayBeApplied ||= error instanceof MetaError && (error.next === 'unknown' || error.code === 'CLOSED');
+            throw error;
+          });
         },
       );
+    } catch (error) {
+      throw mayBeApplied && !options.signal?.aborted ? afterAmbiguousWrite(error) : error;
     } finally {
       this.#requests.end(identity);
     }

@@ -9,7 +9,7 @@ import type { RequestIdentity } from '../state/command.js';
 import type { ClusterPin, Endpoint, EndpointConnections } from './endpoint-connections.js';
 import type { CallOptions } from './meta-client-interface.js';
 import { IDENTITY_KEYS } from './request-id-headers.js';
-import { type Attempt, retrying } from './retry.js';
+import { type Attempt, isTurnedAway, retrying } from './retry.js';
 import { FailoverErrors, fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcCallsInit {
@@ -145,6 +145,7 @@ export class GrpcRetryFailover {
  * retried.
  */
 function isTransient(error: MetaError): boolean {
+  if (error.next === 'unknown' && isTurnedAway(error)) return false;
   return error.next !== 'never' && error.code !== 'FORGOTTEN' && error.code !== 'NO_SPACE';
 }
 

@@ -1,5 +1,6 @@
 import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
+import { lastFailureOf, withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Prng } from '@robustmq/stdx/prng';
 import { retry } from '@robustmq/stdx/retry';
 import { MetaError } from '../errors.js';
@@ -54,11 +55,23 @@ export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt
 function outcome(last: MetaError, ambiguousError: MetaError | undefined): MetaError {
   // If the request is invalid, the failure is definite. Earlier attempts do not matter.
   if (!ambiguousError || last.next === 'unknown' || last.next === 'never') return last;
-  return new MetaError(last.code, last.message, { next: 'unknown', cause: last.cause ?? ambiguousError });
+  return new MetaError(last.code, withoutDenial(last), { next: 'unknown', cause: last.cause ?? ambiguousError });
+}
+
+const withoutDenial = ({ message }: MetaError): string =>
+  message.replace(/[;.] nothing was (done|changed)/gi, '; an earlier attempt may have taken effect');
+
+/** Whether the call was turned away for good before the state saw it, which says nothing about earlier attempts. */
+export const isTurnedAway = ({ code }: MetaError): boolean =>
+  ['CLOSED', 'REMOVED', 'UNAUTHENTICATED', 'WRONG_CLUSTER', 'NOT_SUPPORTED'].includes(code);
+
+/** Returns the error that ends a write, one of whose attempts may have been applied. */
+export function afterAmbiguousWrite(error: unknown): unknown {
+  return error instanceof MetaError && isTurnedAway(error) ? withUnknownOutcome(error) : error;
 }
 
 /** Whether starting again with a fresh read may succeed. */
 export function isTransient(error: unknown): boolean {
   if (!(error instanceof MetaError) || error.code === 'FAILED') return false;
-  return error.next !== 'never' || error.code === 'COMPACTED' || error.code === 'LEASE_NOT_FOUND';
+  return lastFailureOf(error).next !== 'never' || error.code === 'COMPACTED' || error.code === 'LEASE_NOT_FOUND';
 }

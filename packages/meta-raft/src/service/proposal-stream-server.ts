@@ -228,7 +228,8 @@ function refusalOf(error: unknown): Refusal {
     // An internal error leaves the outcome unknown.
     return { code: 'OUTCOME_UNKNOWN', next: 'unknown', message: errorMessage(error) };
   }
-  // This node is closing and did nothing, so the caller should retry on another node.
-  if (error.code === 'CLOSED') return { code: 'UNAVAILABLE', next: 'elsewhere', message: error.message };
+  // This node is closing, so the caller should retry on another node.
+  if (error.code === 'CLOSED')
+    return { code: 'UNAVAILABLE', next: error.next === 'unknown' ? 'unknown' : 'elsewhere', message: error.message };
   return { code: error.code, next: error.next, message: error.message };
 }

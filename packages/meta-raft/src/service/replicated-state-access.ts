@@ -3,7 +3,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Watermark } from '@robustmq/stdx/watermark';
-import { type Attempt, retrying } from '../client/retry.js';
+import { type Attempt, afterAmbiguousWrite, isTurnedAway, retrying } from '../client/retry.js';
 import type { AccessOptions, ProposedCommand, StateAccess } from '../client/state-access-interface.js';
 import type { Bypass } from '../driver/member-bypass.js';
 import type { Replication } from '../driver/raft-group-interface.js';
@@ -215,14 +215,19 @@ export class ReplicatedStateAccess implements StateAccess {
   #propose({ body, identity }: ProposedCommand, options: AccessOptions): Promise<CommandResult> {
     const isRetryable = (error: MetaError) =>
       error.next !== 'never' &&
+      !(error.next === 'unknown' && isTurnedAway(error)) &&
       error !== this.bypass.refusal &&
       error.code !== 'NO_SPACE' && // needs an operator, so a retry would not help
       (error.next !== 'unknown' || identity !== undefined); // a request with an identity is idempotent
+    let mayBeApplied = false;
     return this.#retrying(isRetryable, options, ({ ambiguous, remainingMs }) => {
+      mayBeApplied = ambiguous > 0;
       const attempt = identity && repeated(identity, ambiguous);
       const command = encodeCommand({ timeMs: 0, identity: attempt, body });
       if (body.kind !== 'grant-lease') return this.#attempt(command, remainingMs);
       return this.#checkNotStalled(remainingMs).then(() => this.#attempt(command, remainingMs));
+    }).catch((error: unknown) => {
+      throw mayBeApplied && !options.signal?.aborted ? afterAmbiguousWrite(error) : error;
     });
   }
 
@@ -230,7 +235,10 @@ export class ReplicatedStateAccess implements StateAccess {
     const leader = this.#otherLeader();
     if (leader === undefined) return this.proposeHere(command, timeoutMs);
     const result = await this.#untilLeaderChange(leader, this.#deps.leader.propose(leader, command, timeoutMs));
-    if ('revision' in result) await this.#caughtUp(result.revision, timeoutMs);
+    if ('revision' in result)
+      await this.#caughtUp(result.revision, timeoutMs).catch((error: unknown) => {
+        throw afterAmbiguousWrite(error);
+      });
     return result;
   }
 

@@ -2,6 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 
 const NETWORK_ERROR_CODES: ReadonlySet<unknown> = new Set([
   'EAI_AGAIN',
@@ -31,7 +32,7 @@ const CAUSES_MAX = 8;
 export function isOutage(thrown: unknown): boolean {
   for (let error = thrown, depth = 0; error !== undefined && depth <= CAUSES_MAX; depth++) {
     const { name, code, syscall, cause }: Record<string, unknown> = Object(error);
-    if (error instanceof CodedError && error.next !== 'never') return true;
+    if (error instanceof CodedError && lastFailureOf(error).next !== 'never') return true;
     if (syscall === 'connect' || (typeof syscall === 'string' && !FILE_ERROR_CODES.has(code))) return true;
     if (NETWORK_ERROR_CODES.has(code) || (typeof code === 'string' && DATABASE_OUTAGE.test(code))) return true;
     if (name === 'TimeoutError' || name === 'AbortError') return true;

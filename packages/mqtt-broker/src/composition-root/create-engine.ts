@@ -4,6 +4,7 @@ import type { ResolvedEngineOptions } from '../engine/contract/engine-options.js
 import { SessionRegistry } from '../engine/session-lifecycle/session-registry.js';
 import { Engine } from '../engine.js';
 import { BackpressureGate } from '../limits/backpressure-gate.js';
+import { UnmatchedJobLog } from '../limits/unmatched-job-log.js';
 import { initialPolicy } from '../sessions/routing/share-group-policy.js';
 import { withDeadLetterStream } from '../share-groups/dead-letters/group-dead-letter.js';
 import { readQueues } from '../share-groups/queues/queue-store.js';
@@ -91,6 +92,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     ...components,
     shutdownWills: components.lifecycle.shutdownWills,
     delayMaxSeconds: options.delayMaxSeconds,
+    unmatchedJobs: new UnmatchedJobLog(context.clock, context.logger),
     setRetention: (retention) => setRetention(retention, context),
     closeComponents: () => closeEngine(components),
   });

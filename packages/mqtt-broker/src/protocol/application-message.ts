@@ -6,6 +6,7 @@ import { isUint8Array } from 'node:util/types';
 import type { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
+import { withIdempotencyKey } from './idempotency-key.js';
 import { PacketReader } from './packet-reader.js';
 import { PacketWriter, TEXT_BYTES_MAX } from './packet-writer.js';
 import { type MessageProperties, type Properties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './packets.js';
@@ -25,10 +26,16 @@ export interface ApplicationMessage {
   readonly properties?: MessageProperties | undefined;
   /** The message lifetime in seconds. Default: no expiry. */
   readonly messageExpiryInterval?: number | undefined;
+  /**
+   * Your own id of a job, which its handler gets in every run. The broker does not deduplicate by it, and a client may
+   * send such a job again after a lost connection. Default: none, and the handler gets the `jobId`.
+   */
+  readonly idempotencyKey?: string | undefined;
 }
 
 /** The maximum remaining length of a packet [MQTT-1.5.5-1], minus the longest topic name and its length prefix. */
 const PAYLOAD_BYTES_MAX = VARIABLE_BYTE_INTEGER_MAX - (TEXT_BYTES_MAX + 2);
+const KEY_BYTES_MAX = 1024;
 const EXPIRY_SECONDS_MAX = 0xffff_ffff;
 /** Characters that are also rejected in strings from clients (protocol/decode-utf8.ts). */
 const FORBIDDEN_CHARACTERS = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
@@ -67,10 +74,19 @@ export function checkedMessage(message: ApplicationMessage, limits: TopicLimits)
   if (seconds !== undefined && !(Number.isSafeInteger(seconds) && seconds >= 0 && seconds <= EXPIRY_SECONDS_MAX))
     throw refused(`messageExpiryInterval is ${shown(seconds)}: expected whole seconds from 0 to ${EXPIRY_SECONDS_MAX}`);
   if (!canBeSent(properties)) throw refused('properties contain a value that is invalid in MQTT');
-  return { topicName, payload, qos, retain, properties, messageExpiryInterval: seconds };
+  const key = message.idempotencyKey ?? undefined;
+  if (key !== undefined && !isValidKey(key))
+    throw refused(
+      `idempotencyKey is ${shown(key)}: expected a string of 1 to ${KEY_BYTES_MAX} bytes without control characters`,
+    );
+  const sent = key === undefined ? properties : withIdempotencyKey(properties, key);
+  return { topicName, payload, qos, retain, properties: sent, messageExpiryInterval: seconds };
 }
 
-const FIELDS = ['topicName', 'payload', 'qos', 'retain', 'properties', 'messageExpiryInterval'];
+const isValidKey = (key: unknown): boolean =>
+  typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= KEY_BYTES_MAX && whyUnwanted(key) === undefined;
+
+const FIELDS = ['topicName', 'payload', 'qos', 'retain', 'properties', 'messageExpiryInterval', 'idempotencyKey'];
 /** Advice for fields that users know from other brokers and job queues, by field name. */
 const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ['topic', 'use topicName'],
@@ -80,7 +96,7 @@ const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ['backoff', "set the queue's retry_delay"],
   ['timeout', "set the queue's ack_timeout"],
   ['priority', 'use a queue for each priority'],
-  ['jobId', 'the server assigns job ids; put your own id in the payload or in properties.userProperties'],
+  ['jobId', 'the server assigns job ids; pass your own id as idempotencyKey'],
   ...['userProperties', 'contentType', 'correlationData', 'responseTopic'].map(
     (name) => [name, `use properties.${name}`] as const,
   ),

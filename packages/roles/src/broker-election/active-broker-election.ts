@@ -17,6 +17,7 @@ import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { limitedSignal, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LONG_AGO, type Moment } from '@robustmq/stdx/dual-clock-timestamp';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { ActiveBrokerMonitor, type ProbeHolder } from './active-broker-monitor.js';
@@ -253,7 +254,10 @@ async function standBy<Result extends Grant | undefined>(
   let logged: string | undefined;
   while (!signal.aborted) {
     const result = await attempt().catch((error: unknown): StandbyReason => {
-      if (!(error instanceof MetaError) || (error.next === 'never' && !TRANSIENT_CODES.includes(error.code)))
+      if (
+        !(error instanceof MetaError) ||
+        (lastFailureOf(error).next === 'never' && !TRANSIENT_CODES.includes(error.code))
+      )
         throw error;
       return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needs: 'help' };
     });

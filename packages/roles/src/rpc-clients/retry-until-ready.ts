@@ -1,6 +1,7 @@
 import { MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import { retry } from '@robustmq/stdx/retry';
 
@@ -37,5 +38,7 @@ export async function retryUntilReady<Result>(
  * is, because it means that the leader has changed.
  */
 export function isRetryable(error: unknown): boolean {
-  return error instanceof MetaError ? error.next !== 'never' : error instanceof CodedError && error.next === 'later';
+  return error instanceof MetaError
+    ? lastFailureOf(error).next !== 'never'
+    : error instanceof CodedError && lastFailureOf(error).next === 'later';
 }

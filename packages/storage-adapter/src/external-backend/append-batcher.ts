@@ -1,6 +1,7 @@
 import type { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, keepProcessAlive } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf, withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import { retry } from '@robustmq/stdx/retry';
 import { StorageError } from '../contract/errors.js';
 import type { ShardId } from '../contract/record.js';
@@ -73,7 +74,8 @@ export class AppendBatcher {
         this.#settle(group, await this.#send(group));
       } catch (error) {
         this.#reject(group, error);
-        if (isTransient(error)) this.#reject(this.#takeDependents(), asNotDone(error));
+        const last = lastFailureOf(error);
+        if (isTransient(last)) this.#reject(this.#takeDependents(), asNotDone(last));
       }
     }
     this.#running = undefined;
@@ -102,8 +104,10 @@ export class AppendBatcher {
     const attempt = { writer, sequence: ++this.#sequence };
     const giveUpAtMs = clock.now() + appendTimeoutMs;
     let isUnknown = false;
+    let mayBeStored = false;
     const isRetryable = (error: unknown): boolean => {
       isUnknown ||= error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
+      mayBeStored ||= error instanceof StorageError && error.next === 'unknown';
       return isNoResponse(error) && clock.now() < giveUpAtMs;
     };
     const release = keepProcessAlive(clock); // between two attempts, there is only a timer
@@ -114,8 +118,10 @@ export class AppendBatcher {
         isRetryable,
       });
     } catch (error) {
-      if (isNoResponse(error)) throw timedOut({ engine, error, appendTimeoutMs, isUnknown });
-      throw isUnknown && error instanceof StorageError ? stillUnknown(error) : error;
+      let failure = lastFailureOf(error);
+      if (isNoResponse(failure)) failure = timedOut({ engine, error: failure, appendTimeoutMs, isUnknown });
+      else if (isUnknown && failure instanceof StorageError) failure = stillUnknown(failure);
+      throw mayBeStored ? withUnknownOutcome(failure) : failure;
     } finally {
       release();
     }

@@ -1,5 +1,6 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import { StorageError } from '../contract/errors.js';
 import type { Offset } from '../contract/record.js';
 import type { AppendResult } from '../contract/shard-storage.js';
@@ -100,7 +101,8 @@ export class LevelCommitQueue {
         try {
           resolve(await run());
         } catch (error) {
-          reject(await this.#recover(error));
+          const reason = await this.#recover(error);
+          reject(DATABASE_ERRORS.has(reason.code) ? withUnknownOutcome(reason) : reason);
         }
       };
       this.#push({ kind: 'alone', run: guarded, bytes: 0, reject });
@@ -193,7 +195,9 @@ export class LevelCommitQueue {
     } catch (error) {
       const reason = await this.#recover(error);
       if (!plan || this.#outage || !isOnDisk(plan)) {
-        this.#refuse(group, reason);
+        // Only a reloaded head that has not moved proves that the batch is not in LevelDB's log.
+        const mayBeStored = plan !== undefined && (this.#outage !== undefined || plan.heads.size === 0);
+        this.#refuse(group, reason, mayBeStored ? withUnknownOutcome(reason) : reason);
         return;
       }
     }
@@ -205,13 +209,13 @@ export class LevelCommitQueue {
   /**
    * Rejects a group. After a database error, also rejects the queued appends to preserve order (see shard-storage.ts).
    */
-  #refuse(group: readonly Work[], reason: StorageError): void {
+  #refuse(group: readonly Work[], reason: StorageError, ofGroup: StorageError = reason): void {
     const failsQueued = DATABASE_ERRORS.has(reason.code) && group.some(isPlainAppend);
     const queued = failsQueued ? this.#queue.filter(isPlainAppend) : [];
     if (queued.length > 0) this.#queue = this.#queue.filter((work) => !isPlainAppend(work));
-    const refused = [...group, ...queued];
-    this.#releaseBytes(refused);
-    for (const work of refused) work.reject(reason);
+    this.#releaseBytes([...group, ...queued]);
+    for (const work of group) work.reject(ofGroup);
+    for (const work of queued) work.reject(reason);
   }
 
   /** Releases the bytes of settled work. Call it before notifying the callers, which may append again immediately. */

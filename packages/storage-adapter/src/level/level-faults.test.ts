@@ -172,6 +172,18 @@ describe('a failing LevelDB', () => {
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b']);
   });
 
+  it('reports an unknown outcome unless it can see that the batch was not written', async () => {
+    const shard = await storage.createShard('s', { cleanup: 'keep' });
+    faults.push({ call: 'batch', message: FULL });
+    await expect(storage.append(shard, [record('a')])).rejects.toMatchObject({ code: 'DISK_FULL', next: 'later' });
+    faults.push({ call: 'batch', message: FULL, written: 'whole' });
+    await expect(storage.commitOffsets('g', [{ shard, offset: parseOffset(0) }])).rejects.toMatchObject({
+      next: 'unknown',
+    });
+    faults.push({ call: 'batch', message: FULL, written: 'whole' }, { call: 'open', message: FULL });
+    await expect(storage.append(shard, [record('b')])).rejects.toMatchObject({ code: 'DISK_FULL', next: 'unknown' });
+  });
+
   it('is distinguished from a full disk', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     faults.push({ call: 'batch', message: 'IO error: input/output error' });

@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import { StorageError } from '../contract/errors.js';
 import { loadClient } from '../external-backend/load-client-library.js';
 import { DEFAULT_REGION, type ResolvedS3StorageOptions } from './s3-options.js';
@@ -240,7 +241,9 @@ export class S3Bucket {
     const isRefusal = status !== undefined && status >= 400 && status < 500;
     const isUnsent = name === 'CredentialsProviderError' || NEVER_SENT.test(text);
     const code = kind === 'read' || isRefusal || isUnsent ? 'UNAVAILABLE' : 'UNKNOWN_OUTCOME';
-    return new StorageError(code, text, { cause: error });
+    const failure = new StorageError(code, text, { cause: error });
+    // The SDK reports only the last of its attempts.
+    return kind !== 'read' && Object(error).$metadata?.attempts > 1 ? withUnknownOutcome(failure) : failure;
   }
 }
 

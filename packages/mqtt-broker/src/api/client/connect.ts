@@ -7,6 +7,7 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { UnmatchedJobLog } from '../../limits/unmatched-job-log.js';
 import { warnOfUnknownFields } from '../../protocol/application-message.js';
 import { check, MqttError } from '../../protocol/errors.js';
 import { optionalTimeout, QUEUE_OPTIONS, WorkerSet } from '../workers/worker-set.js';
@@ -45,7 +46,7 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
     { clock, logger, delays, abortedMsMax: ABORTED_MS_MAX, withHost: (act) => act(queues) },
     'client',
   );
-  const publisher = new Publisher({ clock, connector, delays });
+  const publisher = new Publisher({ clock, connector, delays, unmatchedJobs: new UnmatchedJobLog(clock, logger) });
   const failures = new RateLimitedLog(clock, logger, { level: 'warn' });
   await publisher.connect();
 

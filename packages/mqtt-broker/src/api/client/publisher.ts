@@ -1,16 +1,20 @@
 // Publishes a client's messages on one connection, which it opens again when a message needs it.
 //
 //   - Workers have their own connections, so a quota that delays a PUBLISH delays no acknowledgement of a job.
-//   - A lost connection fails all pending messages, including the unsent ones, which would otherwise overtake the rest.
-//   - Pending messages are sent again only if the server's DISCONNECT says that it has stored none of them.
+//   - After a lost connection, the pending messages are sent again if the server's DISCONNECT says that it has stored
+//     none of them, or if all are repeatable. Otherwise all fail, because the others would overtake those that fail.
+//   - Once a message may be stored, its call can fail only with `next: 'unknown'`.
 
 import { randomBytes } from 'node:crypto';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, keepProcessAliveFor, type Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import { retry } from '@robustmq/stdx/retry';
 import { isLate } from '../../limits/process-pause-detection.js';
+import type { UnmatchedJobLog } from '../../limits/unmatched-job-log.js';
 import { type ApplicationMessage, checkedMessage, WIRE_LIMITS } from '../../protocol/application-message.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { Properties, PublishPacket } from '../../protocol/packets.js';
@@ -33,15 +37,21 @@ const STALL_MS_MAX = 40_000;
 
 /** How often in a row the pending messages are sent again on a new connection without any being acknowledged. */
 const RESENDS_MAX = 20;
+/** The same if they may be stored. It is lower, because each resend can create another job. */
+const REPEATS_MAX = 5;
 
 interface PublisherDeps {
   readonly clock: Clock;
   readonly connector: ServerConnector;
   readonly delays: () => Backoff;
+  readonly unmatchedJobs: UnmatchedJobLog;
 }
 
 interface Pending {
   readonly packet: Omit<PublishPacket, 'packetId'>;
+  /** Whether it has QoS 1 and an idempotency key. */
+  readonly isRepeatable: boolean;
+  mayBeStored: boolean;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
@@ -60,6 +70,8 @@ export class Publisher {
   #connecting = new AbortController();
   readonly #aborted = new AbortController();
   #pendingBytes = 0;
+  /** The number of pending messages that are not repeatable. */
+  #unrepeatable = 0;
   #lastPacketId = 0;
   /** The open connection, if any. `window` is the number of messages that may be in flight on it. */
   #link: { readonly connection: ServerConnection; readonly window: number } | 'connecting' | undefined;
@@ -102,9 +114,11 @@ export class Publisher {
     if (this.#unsent.isFull || this.#pendingBytes + packet.payload.length > PENDING_MAX.bytes)
       throw new MqttError('QUOTA_EXCEEDED', 'too many messages wait for the server: await earlier calls of publish()');
     this.#pendingBytes += packet.payload.length;
+    const isRepeatable = packet.qos === 1 && message.idempotencyKey != null;
+    if (!isRepeatable) this.#unrepeatable++;
     if (this.#isIdle) this.#progressAtMs = this.#deps.clock.now();
     await new Promise<void>((resolve, reject) => {
-      this.#unsent.push({ packet, resolve, reject });
+      this.#unsent.push({ packet, isRepeatable, mayBeStored: false, resolve, reject });
       this.#send();
     });
   }
@@ -119,7 +133,7 @@ export class Publisher {
 
   /** Fails the pending messages and all later ones. */
   abort(why: string): void {
-    const error = new MqttError('CONNECTION_CLOSED', `${why}; the message was not stored`);
+    const error = new MqttError('CONNECTION_CLOSED', why);
     this.#aborted.abort(error);
     if (typeof this.#link === 'object') this.#link.connection.close(why);
     else this.#connecting.abort(error);
@@ -196,21 +210,26 @@ export class Publisher {
     const pending = this.#inflight.get(packetId);
     if (pending === undefined) return;
     this.#inflight.delete(packetId);
-    const what = (): string => `the message to ${JSON.stringify(pending.packet.topicName)}`;
+    const { topicName, retain } = pending.packet;
+    if (reasonCode === ReasonCode.noMatchingSubscribers) this.#deps.unmatchedJobs.warn(topicName);
+    pending.mayBeStored ||= leavesOutcomeUnknown(reasonCode, retain);
+    const what = (): string => `the message to ${JSON.stringify(topicName)}`;
     this.#settle(pending, isFailure(reasonCode) ? refusal(what(), reasonCode, properties) : undefined);
     this.#send();
   }
 
   #onClosed(cause: MqttError, properties: Properties | undefined): void {
-    if (hasUserProperty(properties, UNSTORED_PROPERTY) && !this.#isIdle && this.#resends++ < RESENDS_MAX) {
-      this.#dropLink();
-      this.#send();
-      return;
-    }
     const { reasonCode } = cause;
     const code = reasonCode === ReasonCode.messageRateTooHigh ? 'RATE_EXCEEDED' : cause.code;
-    const text = `${cause.message}; the message may or may not have been stored`;
-    this.#failAll(new MqttError(code, text, { cause, reasonCode }));
+    const isUnstored = hasUserProperty(properties, UNSTORED_PROPERTY);
+    if (!isUnstored) for (const pending of this.#inflight.values()) pending.mayBeStored = true;
+    // The same messages would exceed the rate again.
+    const mayResend = isUnstored || (this.#unrepeatable === 0 && code !== 'RATE_EXCEEDED');
+    const isAwaited = !this.#isIdle && !this.#aborted.signal.aborted;
+    if (mayResend && isAwaited && this.#resends++ < (isUnstored ? RESENDS_MAX : REPEATS_MAX)) {
+      this.#dropLink();
+      this.#send();
+    } else this.#failAll(new MqttError(code, cause.message, { cause, reasonCode }));
   }
 
   #dropLink(): void {
@@ -227,12 +246,14 @@ export class Publisher {
     this.#notifyIfIdle();
   }
 
-  #settle({ packet, resolve, reject }: Pending, error?: unknown): void {
+  #settle({ packet, isRepeatable, mayBeStored, resolve, reject }: Pending, error?: unknown): void {
+    if (!isRepeatable) this.#unrepeatable--;
     this.#pendingBytes -= packet.payload.length;
     this.#progressAtMs = this.#deps.clock.now();
     this.#resends = 0;
     if (error === undefined) resolve();
-    else reject(error);
+    else if (!mayBeStored) reject(error);
+    else reject(withUnknownOutcome(error, `${errorMessage(error)}; the message may or may not have been stored`));
   }
 
   get #isIdle(): boolean {
@@ -243,6 +264,12 @@ export class Publisher {
     if (this.#isIdle) this.#onIdle?.();
   }
 }
+
+/** Whether a PUBACK may report failed storage. A retained message is written twice, and a full disk may refuse only one. */
+const leavesOutcomeUnknown = (reasonCode: ReasonCode, retain: boolean): boolean =>
+  reasonCode === ReasonCode.unspecifiedError ||
+  reasonCode === ReasonCode.implementationSpecificError ||
+  (retain && reasonCode === ReasonCode.quotaExceeded);
 
 /** Errors: INVALID_OPTION, TOPIC_NAME_INVALID, PACKET_TOO_LARGE. */
 function packetOf(message: ApplicationMessage): Pending['packet'] {

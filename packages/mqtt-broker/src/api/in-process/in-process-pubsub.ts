@@ -2,6 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf, withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import { UnknownOptions } from '@robustmq/stdx/unknown-options';
@@ -71,7 +72,16 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
       return markHandled(Promise.reject(error));
     }
     warnOfUnknownFields(message, this.#unknownOptions);
-    return isOpen ? this.#calls.track(this.#engine.publish(checked)) : markHandled(this.#publishLate(checked));
+    return isOpen ? this.#calls.track(this.#publish(checked)) : markHandled(this.#publishLate(checked));
+  }
+
+  /** A retained message is delivered and retained independently, so one may succeed while the other fails. */
+  #publish(message: LocalMessage): Promise<void> {
+    const published = this.#engine.publish(message);
+    if (!message.retain) return published;
+    return published.catch((error: unknown) => {
+      throw error instanceof StorageError ? withUnknownOutcome(error) : error;
+    });
   }
 
   /** Throws if publish() would refuse the message as invalid. */
@@ -92,14 +102,15 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
    */
   async #publishLate(message: LocalMessage): Promise<void> {
     try {
-      await this.#engine.publish(message);
+      await this.#publish(message);
     } catch (error) {
       const isClosed = error instanceof StorageError && error.code === 'CLOSED';
       if (isClosed && this.#durability === 'memory') return; // in-memory state ended with the broker
       const place = `publish() to ${shown(message.topicName)} after close()`;
-      throw new MqttError('ENGINE_CLOSED', `${place}: the message is not stored: ${errorMessage(error)}`, {
-        cause: error,
-      });
+      const mayBeStored = !isClosed && error instanceof StorageError && error.next === 'unknown';
+      const text = `${place}: the message ${mayBeStored ? 'may be' : 'is not'} stored: ${errorMessage(isClosed ? lastFailureOf(error) : error)}`;
+      const failure = new MqttError('ENGINE_CLOSED', text, { cause: error });
+      throw mayBeStored ? withUnknownOutcome(failure, text) : failure;
     }
   }
 

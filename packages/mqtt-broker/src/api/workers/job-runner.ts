@@ -7,6 +7,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { MqttError } from '../../protocol/errors.js';
+import { idempotencyKeyOf } from '../../protocol/idempotency-key.js';
 import { handlerRejection, type Rejection } from '../../sessions/delivery/delivery-interfaces.js';
 import { isPermanent } from './permanent-job-error.js';
 import type { WorkHandler, WorkMessage } from './worker-types.js';
@@ -129,7 +130,8 @@ export class JobRunner {
     if (job.timeoutMs > 0)
       run.timer = clock.setTimer(job.timeoutMs, () => clock.setImmediate(() => this.#timeOut(run)));
     try {
-      await handler(job.message, { jobId: job.id, attempt: job.attempt, signal: controller.signal });
+      const idempotencyKey = idempotencyKeyOf(job.message.properties) ?? job.id;
+      await handler(job.message, { jobId: job.id, idempotencyKey, attempt: job.attempt, signal: controller.signal });
     } catch (error) {
       this.#fail(run, error);
     }

@@ -35,6 +35,8 @@ export interface WorkMessage {
 export interface WorkContext {
   /** An opaque id that stays the same through retries, restarts and the resending of a dead letter. */
   readonly jobId: string;
+  /** The key that publish() was given, or else `jobId`. Runs with the same key are repeats, and may overlap. */
+  readonly idempotencyKey: string;
   /** 1 plus the number of failed attempts. It starts again when a dead letter is resent. */
   readonly attempt: number;
   /** Aborts when the message has returned to the queue. The handler's result is then ignored. */

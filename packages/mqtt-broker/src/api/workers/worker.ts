@@ -2,6 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -73,7 +74,8 @@ export class Worker {
       signal: this.#closing.signal,
       delays: this.#deps.delays?.() ?? RETRY_MS,
       deadlineMs: clock.now() + START_TIMEOUT_MS,
-      isRetryable: (error) => error instanceof CodedError && error.next !== 'never' && error.code !== 'QUOTA_EXCEEDED',
+      isRetryable: (error) =>
+        error instanceof CodedError && lastFailureOf(error).next !== 'never' && error.code !== 'QUOTA_EXCEEDED',
     });
     void this.#stayJoined();
   }

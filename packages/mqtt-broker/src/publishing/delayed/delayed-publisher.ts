@@ -213,12 +213,13 @@ export class DelayedPublisher {
     if (qos === 2) session.incoming.set(packetId, { kind: 'storing', ack });
     if (origin !== undefined && this.#duty !== undefined) this.#awaitRecorded(key);
     link.acks.push(ack);
+    const successCode = this.#deps.publishPath.successCodeOf(link, packet);
     isStored.then(
       (at) => {
         if (qos === 2 && session.incoming.isStoring(ack))
           session.incoming.set(packetId, { kind: 'received', at: origin && at });
         else ack.onForgottenStored?.(at);
-        if (origin === undefined || this.#duty === undefined) this.#acknowledge(ack);
+        if (origin === undefined || this.#duty === undefined) this.#acknowledge(ack, successCode);
         else void this.#recordAndAcknowledge(ack, { clientId: session.clientId, at, key });
       },
       (error: unknown) => {
@@ -256,9 +257,9 @@ export class DelayedPublisher {
     assert(this.#unrecorded.size <= messagesMax, 'unrecorded packet ids must stay bounded');
   }
 
-  #acknowledge(ack: PendingAck): void {
+  #acknowledge(ack: PendingAck, successCode: ReasonCode = ReasonCode.success): void {
     assert(ack.answer === undefined, 'a delayed message must be acknowledged only once');
-    ack.answer = ReasonCode.success; // the message is stored
+    ack.answer = successCode; // the message is stored
     ack.acks?.release();
   }
 

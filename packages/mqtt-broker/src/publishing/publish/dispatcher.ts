@@ -173,6 +173,14 @@ export class Dispatcher {
     this.#index.forgetReceivers();
   }
 
+  /** Whether nothing in the cluster would receive or keep this message. */
+  isUnmatched({ topicName, retain }: Pick<OutgoingMessage, 'topicName' | 'retain'>): boolean {
+    const match = this.match(topicName);
+    if (retain || !match.isEmpty) return false;
+    const { kind, peers } = this.audience(match);
+    return kind === 'transient' && peers === undefined && !this.#inProcessSubscribers.matches(topicName);
+  }
+
   hasListeners(): boolean {
     return this.#inProcessSubscribers.size > 0;
   }

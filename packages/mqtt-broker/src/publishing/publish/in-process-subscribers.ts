@@ -32,6 +32,12 @@ export class InProcessSubscribers {
     };
   }
 
+  matches(topicName: string): boolean {
+    const found: Set<MessageListener>[] = [];
+    this.#byFilter.collect(topicName, found);
+    return found.length > 0;
+  }
+
   notify(message: OutgoingMessage): void {
     const found: Set<MessageListener>[] = []; // not shared: a listener may publish and re-enter
     this.#byFilter.collect(message.topicName, found);

@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { PeerConnection } from '../../cluster/peer-connection.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { ReasonCode } from '../../protocol/reason-codes.js';
+import { ReasonCode } from '../../protocol/reason-codes.js';
 import type { AckQueue } from '../../sessions/delivery/ack-queue.js';
 import type { PendingAck } from '../../sessions/delivery/pending-ack.js';
 import type { Session } from '../../sessions/state/session.js';
@@ -34,6 +34,8 @@ export class PendingPublish implements PendingAck {
   acks: AckQueue | undefined;
   onForgottenStored: PendingAck['onForgottenStored'];
   answer: ReasonCode | undefined;
+  /** The answer if nothing fails. */
+  successCode: ReasonCode = ReasonCode.success;
   /** Number of outstanding dependencies: appends, earlier messages and peers (publish-ack-tracker.ts). */
   waits = 0;
   at: StoredAt | undefined;

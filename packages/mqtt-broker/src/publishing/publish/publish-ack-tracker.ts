@@ -55,7 +55,7 @@ export class PublishAckTracker {
     const { failure, waiter, acks, packetId, message } = publication;
     this.#waits.ended(publication);
     if (failure !== undefined) publication.answer = reasonOfFailure(failure); // reported to the publisher
-    publication.answer ??= ReasonCode.success; // all required writes succeeded
+    publication.answer ??= publication.successCode; // all required writes succeeded
     assert(
       failure === undefined || isFailure(publication.answer),
       'a message that was not stored must not be acknowledged',

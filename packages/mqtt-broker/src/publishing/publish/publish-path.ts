@@ -312,6 +312,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       acks: link.acks,
       charge,
     });
+    publication.successCode = this.successCodeOf(link, packet);
     this.acks.begun(publication);
     if (packet.qos === 2) link.session.incoming.set(packet.packetId, { kind: 'storing', ack: publication });
     link.acks.push(publication);
@@ -326,7 +327,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   #publishFast(link: LinkToClient, { qos, packetId }: PublishPacket, { message, match, audience }: Matched): void {
     const { dispatcher } = this.#deps;
     assert(!message.retain, 'a retained message must take the slow path');
-    let reason: ReasonCode = ReasonCode.success;
+    let reason = this.successCodeOf(link, message);
     if (!match.isEmpty || dispatcher.hasListeners()) dispatcher.dispatch(message, match);
     else reason = ReasonCode.noMatchingSubscribers;
     if (qos === 0) {
@@ -336,6 +337,15 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (qos === 2) link.session.incoming.set(packetId, RECEIVED);
     this.acks.atOnce++;
     link.acks.acknowledge(packetId, qos, reason);
+  }
+
+  /**
+   * MQTT makes "no matching subscribers" optional, and stock clients get it only where it costs no lookup. A publisher
+   * of jobs (worker-protocol.ts) always gets it, because it warns of a job that nothing takes.
+   */
+  successCodeOf({ port }: LinkToClient, message: Pick<PublishPacket, 'topicName' | 'qos' | 'retain'>): ReasonCode {
+    const isReported = message.qos > 0 && port.resendsUnstored && this.#deps.dispatcher.isUnmatched(message);
+    return isReported ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
   }
 
   #sendQoS0(message: OutgoingMessage, peers: SubscribedPeers): void {

@@ -110,6 +110,8 @@ export interface SessionPort extends ClientIdentity {
   /** The Reason String of the client's DISCONNECT. */
   readonly closeText?: string | undefined;
   readonly remoteWorker?: RemoteWorker | undefined;
+  /** Set for a publisher that has sent PUBLISHER_PROPERTY (worker-protocol.ts). */
+  readonly resendsUnstored?: true;
   /** Undefined if no quota has selected the client. */
   readonly quota?: ClientQuota | undefined;
   /** The keep alive interval; 0 disables it. */

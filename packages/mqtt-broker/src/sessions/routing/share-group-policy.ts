@@ -101,6 +101,10 @@ export class ShareGroupPolicies {
       .concat(...this.#queues.values());
   }
 
+  get hasQueues(): boolean {
+    return this.#queues.size > 0;
+  }
+
   /** This broker's entries, by group. */
   get configured(): ReadonlyMap<string, QueueEntry> {
     return this.#entries;

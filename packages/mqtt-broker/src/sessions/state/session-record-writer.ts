@@ -16,6 +16,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { MqttError } from '../../protocol/errors.js';
 import { isUnsent } from './meta-write-batcher.js';
 import { type SessionRecord, STANDALONE_EPOCH } from './session-record.js';
@@ -341,5 +342,5 @@ export function isFenced(error: unknown): boolean {
 
 /** Returns whether the error is transient, so that a retry may succeed. */
 export function isTransient(error: unknown): boolean {
-  return error instanceof CodedError && !isFenced(error) && error.next !== 'never';
+  return error instanceof CodedError && !isFenced(error) && lastFailureOf(error).next !== 'never';
 }

@@ -8,6 +8,7 @@ import { at } from '@robustmq/stdx/at';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { failedHalfway } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -165,7 +166,8 @@ export class QueueDeadLetters {
     return this.#request(async () => {
       const { entries, unknownIds } = this.#select(queue, selection);
       const deliverable = entries.filter((entry) => this.#isDeliverable(queue, entry));
-      for (const batch of inBatches(this.#inLogOrder(deliverable))) await this.#deps.shard.requestRetry(queue, batch);
+      for (const [i, batch] of [...inBatches(this.#inLogOrder(deliverable))].entries())
+        await this.#deps.shard.requestRetry(queue, batch).catch(i > 0 ? failedHalfway : undefined);
       this.poll();
       return { count: deliverable.length, skipped: entries.length - deliverable.length, unknownIds };
     });
@@ -179,8 +181,8 @@ export class QueueDeadLetters {
     return this.#request(async () => {
       const { entries: selected, unknownIds } = this.#select(queue, selection);
       const entries = selected.filter(({ offset }) => offset < beforeOffset);
-      if (!dryRun) await this.#discard(queue, entries, DISMISSED);
-      await this.#deps.shard.catchUp();
+      if (!dryRun) await this.#discard(queue, entries, DISMISSED).catch(failedHalfway); // it takes several writes
+      await this.#deps.shard.catchUp().catch(dryRun ? undefined : failedHalfway);
       return { count: entries.length, skipped: 0, unknownIds };
     });
   }

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { unchanged } from '@robustmq/meta-raft/internal';
 import type { Clock } from '@robustmq/stdx/clock';
+import { failedHalfway } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { MqttError } from '../../protocol/errors.js';
@@ -91,7 +92,7 @@ export class QueueStore {
       const next = change(stored);
       if (next === stored) return stored;
       if (!(await this.#write(group, found, next))) continue;
-      await this.#readComplete(group, deadlineMs);
+      await this.#readComplete(group, deadlineMs).catch(failedHalfway);
       return stored;
     }
   }

@@ -6,6 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import {
   type AppendRecord,
   type Offset,
@@ -66,7 +67,8 @@ export async function findBatch(
     const { firstOffset: to } = await storage.append(range.id, [fence]);
     const certain = await search(searched, records, { ...range, to });
     return certain.kind === 'unread' ? certain : { ...certain, before: to };
-  } catch (error) {
+  } catch (thrown) {
+    const error = lastFailureOf(thrown);
     const isUnavailable = error instanceof StorageError && (error.next === 'later' || error.next === 'elsewhere');
     return { kind: 'unread', next: isUnavailable || isResponseLost(error) ? 'later' : 'never' };
   }
@@ -149,9 +151,9 @@ export function isResponseLost(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
 }
 
-/** Returns whether a failed append may have been applied anyway. */
+/** Returns whether the last attempt of a failed append may have been applied anyway. */
 export function mayBeApplied(error: unknown): boolean {
-  return error instanceof StorageError && error.next === 'unknown';
+  return error instanceof StorageError && lastFailureOf(error).next === 'unknown';
 }
 
 /** Creates the error for an append that definitely stored nothing. */
@@ -163,7 +165,8 @@ export function notApplied(cause: unknown): StorageError {
  * Returns the error for the records that were queued after a rejected record. If the rejection is permanent, returns
  * undefined: the rejected record will not be retried, so the order cannot break.
  */
-export function errorForLaterRecords(error: unknown): unknown {
+export function errorForLaterRecords(failure: unknown): unknown {
+  const error = lastFailureOf(failure);
   if (!(error instanceof StorageError)) return error;
   if (error.next === 'never') return undefined;
   return error.next === 'unknown' ? notApplied(error) : error;

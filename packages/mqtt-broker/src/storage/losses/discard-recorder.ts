@@ -6,6 +6,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog, shortText } from '@robustmq/stdx/rate-limited-log';
 import { retry } from '@robustmq/stdx/retry';
@@ -152,7 +153,7 @@ export class DiscardRecorder {
         const written = await retry(() => store.append(deletion, writer, this.#latest.get(key)), {
           clock,
           delays: RETRY_MS,
-          isRetryable: (error) => error instanceof CodedError && error.next !== 'never',
+          isRetryable: (error) => error instanceof CodedError && lastFailureOf(error).next !== 'never',
           signal: this.#closed.signal,
         });
         if (!isChange) this.#latest.set(key, written);

@@ -14,6 +14,7 @@ import {
 } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { LevelShardStorage } from '@robustmq/storage-adapter';
 import { cachedProbe } from '../../health/cached-probe.js';
 import { DISK_ADVICE } from '../../health/disk-monitor.js';
@@ -293,7 +294,7 @@ async function awaitFirstResponse(
       await client.range({ prefix: WELL_KNOWN_KEY }, { limit: 1, signal }); // the response pins the cluster
       return;
     } catch (error) {
-      const isRetryable = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
+      const isRetryable = error instanceof CodedError && ['later', 'unknown'].includes(lastFailureOf(error).next);
       if (!isRetryable || signal.aborted) throw error;
       // watchMissingPeers() logs unreachable metadata nodes.
       if (config.meta.backend !== 'etcd') continue;

@@ -5,6 +5,7 @@ import { RemoteShardStorage, type RemoteStorageDeps } from '@robustmq/journal-en
 import { BULK_WINDOW_BYTES } from '@robustmq/meta-raft/internal';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { LevelShardStorage, parseOffset, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import {
   ExternalShardStorage,
@@ -123,7 +124,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
 
 /** Prefixes a permanent driver error with the configuration table that must be corrected. */
 export function withSetting(error: unknown, table: string): unknown {
-  if (!(error instanceof StorageError) || error.next !== 'never') return error;
+  if (!(error instanceof StorageError) || lastFailureOf(error).next !== 'never') return error;
   const text = `${table}: ${error.message}`;
   return error.code === 'INVALID_ARGUMENT'
     ? new RuntimeError('CONFIG_INVALID', text, { cause: error })
