@@ -3,7 +3,7 @@
 
 const BROKER = 'packages/mqtt-broker/src';
 const CLUSTER = `${BROKER}/cluster`;
-const MIGRATION = `${BROKER}/session-lifecycle/migration`;
+const MIGRATION = `${BROKER}/engine/session-lifecycle/migration`;
 
 export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
