@@ -164,10 +164,7 @@ describe('A client that was offline', () => {
       }
       client.disconnect();
       await broker.idle();
-    }
-    for (const clientId of wanted.keys()) {
-      const all = expected.get(clientId) ?? [];
-      expect(got.get(clientId)).toEqual(all.slice(0, got.get(clientId)?.length));
+      expect(got.get(clientId)).toEqual(expected.get(clientId));
     }
   });
 });
