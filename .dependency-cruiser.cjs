@@ -110,7 +110,7 @@ module.exports = {
           '^packages/(storage-adapter|wal)/src/internal\\.ts$',
           '^packages/kafka-wire/src/apis\\.ts$',
           '^packages/meta-raft/src/client/internal\\.ts$',
-          '^packages/mqtt-broker/src/(api/client/(index|internal)|network/processes/index)\\.ts$',
+          '^packages/mqtt-broker/src/(client/internal|network/processes/index)\\.ts$',
           '^packages/mqtt-broker/src/(aedes|internal)\\.ts$',
           '^packages/stdx/src/testing/waits\\.ts$',
           '^packages/admin/src/api-schemas/v2/(index|http-request)\\.ts$',
@@ -230,6 +230,7 @@ module.exports = {
       'api/sys',
       'api/metrics',
       'api/aedes',
+      'client',
     ]),
     layer(
       'roles',
@@ -282,7 +283,7 @@ module.exports = {
       'it reads streams through the broker',
     ),
     ...order('kafka-server', ['api', 'connection', 'cluster', 'topics', 'groups']),
-    layer('bridges', ['stdx', 'kafka-wire', 'mqtt-broker/src/api/client/'], 'a bridge is a client of its own broker'),
+    layer('bridges', ['stdx', 'kafka-wire', 'mqtt-broker/src/client/'], 'a bridge is a client of its own broker'),
     ...order('bridges', ['contract', 'client', 'queue', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka']),
     layer('node-runtime', ['stdx', 'wal', META_CLIENT], 'the runtime does not know what a service does'),
     {

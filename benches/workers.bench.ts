@@ -14,7 +14,7 @@ import { attempt, type BenchContext, interleave, type Report } from './section.j
 import { nats, redis } from './stream-servers.js';
 
 const LIBRARY = 'packages/mqtt-broker/dist/index.js';
-const CLIENT = 'packages/mqtt-broker/dist/api/client/index.js';
+const CLIENT = 'packages/mqtt-broker/dist/client/index.js';
 const ROWS = {
   many: { title: 'Embedded: CPU µs per job, 50 producers' },
   one: { title: 'Embedded: CPU µs per job, one producer' },

@@ -1,7 +1,7 @@
 // A continuous load of keyed jobs for remote workers, which checks that none is lost or out of order.
 
 import { setTimeout } from 'node:timers/promises';
-import { connect } from '../../../packages/mqtt-broker/src/api/client/index.js';
+import { connect } from '../../../packages/mqtt-broker/src/client/index.js';
 import { cleanups } from './clients.js';
 import { eventually, until } from './eventually.js';
 

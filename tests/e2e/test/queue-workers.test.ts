@@ -15,7 +15,7 @@ import { freePort, repositoryRoot, ServerProcess } from '../src/server-process.j
 afterAll(cleanUp);
 
 const EXAMPLE = join(repositoryRoot, 'examples/queue-workers');
-const CLIENT = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/api/client/index.js')).href;
+const CLIENT = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/client/index.js')).href;
 const env = { ...process.env, PYTHONPATH: join(homedir(), '.cache/robustmq/paho-2') };
 const hasPaho = spawnSync('python3', ['-c', 'import paho.mqtt.enums'], { env }).status === 0;
 if (!hasPaho) process.stderr.write('skipped: the Python worker, because Paho 2 is not installed\n');

@@ -5,14 +5,14 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, expect, it } from '@jest/globals';
-import { connect } from '../../../packages/mqtt-broker/src/api/client/index.js';
+import { connect } from '../../../packages/mqtt-broker/src/client/index.js';
 import { cleanUp, cleanups } from '../src/clients.js';
 import { launcherOf } from '../src/earlier-server.js';
 import { until } from '../src/eventually.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
-const LIBRARY = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/api/client/index.js')).href;
+const LIBRARY = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/client/index.js')).href;
 const KEYS = Array.from({ length: 12 }, (_, i) => `orders/${i}`);
 const RELEASE_0_7 = launcherOf('323a410b');
 const RELEASE_0_8 = launcherOf('b312c225');

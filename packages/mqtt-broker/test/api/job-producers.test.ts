@@ -3,7 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { connectOver } from '../../src/api/client/connect.js';
-import type { ApplicationMessage, Client, WorkContext } from '../../src/api/client/index.js';
+import type { ApplicationMessage, Client, WorkContext } from '../../src/client/index.js';
 import { MqttError } from '../../src/protocol/errors.js';
 import { TestBroker } from '../../src/testing/index.js';
 import { settled } from '../support/remote-client.js';

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { expect, it } from '@jest/globals';
-import { connect } from '../../src/api/client/index.js';
+import { connect } from '../../src/client/index.js';
 import { createBroker } from '../../src/index.js';
 import { newAuthority, toFiles } from '../support/test-certificates.js';
 

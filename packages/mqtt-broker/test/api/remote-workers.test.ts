@@ -11,7 +11,7 @@ import {
   PacketType,
   type WorkContext,
   type WorkMessage,
-} from '../../src/api/client/index.js';
+} from '../../src/client/index.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/index.js';
 import { connectTo, settled } from '../support/remote-client.js';
 

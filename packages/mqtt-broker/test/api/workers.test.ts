@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { pause } from '@robustmq/stdx/pause';
-import type { Client } from '../../src/api/client/index.js';
+import type { Client } from '../../src/client/index.js';
 import { PermanentJobError, type WorkContext, type WorkHandler, type WorkOptions } from '../../src/index.js';
 import { TestBroker } from '../../src/testing/index.js';
 import { connectTo, settled } from '../support/remote-client.js';

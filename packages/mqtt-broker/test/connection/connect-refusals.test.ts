@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { connectAsync } from 'mqtt';
-import { encodeConnect } from '../../src/api/client/index.js';
+import { encodeConnect } from '../../src/client/index.js';
 import { type Authenticator, type BrokerHooks, createBroker } from '../../src/index.js';
 import { MqttError } from '../../src/protocol/errors.js';
 import { memoryLink } from '../../src/testing/memory-transport.js';

@@ -7,7 +7,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import { WebSocket } from 'ws';
-import { encodeConnect, encodePublish } from '../../src/api/client/index.js';
+import { encodeConnect, encodePublish } from '../../src/client/index.js';
 import { createBroker, type ListenerOptions } from '../../src/index.js';
 import { newAuthority, toFiles } from '../support/test-certificates.js';
 

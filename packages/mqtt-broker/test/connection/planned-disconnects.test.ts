@@ -8,7 +8,7 @@ import { until } from '@robustmq/stdx/internal/waits';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Credentials } from '../../src/access/authenticator.js';
 import { connectOver } from '../../src/api/client/connect.js';
-import { type Client, type ConnectOptions, ReasonCode, type WorkContext } from '../../src/api/client/index.js';
+import { type Client, type ConnectOptions, ReasonCode, type WorkContext } from '../../src/client/index.js';
 import { PUBLISHER_PROPERTY } from '../../src/protocol/worker-protocol.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/index.js';
 import { settled } from '../support/remote-client.js';

@@ -3,7 +3,7 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { until } from '@robustmq/stdx/internal/waits';
-import { encodePublish, PINGREQ } from '../../src/api/client/index.js';
+import { encodePublish, PINGREQ } from '../../src/client/index.js';
 import type { TransportReceiver } from '../../src/network/transport/transport.js';
 import { memoryLink, TestBroker, TestClient } from '../../src/testing/index.js';
 

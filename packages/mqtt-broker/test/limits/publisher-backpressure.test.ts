@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { encodePublish, type PublishPacket } from '../../src/api/client/index.js';
+import { encodePublish, type PublishPacket } from '../../src/client/index.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 
 const PLACES = 100;

@@ -6,7 +6,7 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { encodePublish } from '../../src/api/client/index.js';
+import { encodePublish } from '../../src/client/index.js';
 import { PacketType } from '../../src/protocol/packets.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../../src/testing/index.js';
 

@@ -1,5 +1,5 @@
 import { connectOver } from '../../src/api/client/connect.js';
-import type { Client, ConnectOptions } from '../../src/api/client/index.js';
+import type { Client, ConnectOptions } from '../../src/client/index.js';
 import type { TestBroker } from '../../src/testing/index.js';
 
 /** Connects the client in memory. `brokerAt` gets the host name of an address, and throws if it is down. */

@@ -1,0 +1,12 @@
+// The connection code that the bridges share with connect(). It is not a public API.
+
+export { tryEachAddress } from '../api/client/address-failover.js';
+export {
+  ClientConnection,
+  type ConnectionDeps,
+  type ConnectionEvents,
+  describeReason,
+} from '../api/client/client-connection.js';
+export { type DialOptions, dialSocket, dialUrl, isMqttUrl } from '../api/client/dial-socket.js';
+export { INBOUND_REASON_PREFIX } from '../protocol/dead-letter-format.js';
+export { intersectionOf, overlaps } from '../protocol/topic-filter.js';
