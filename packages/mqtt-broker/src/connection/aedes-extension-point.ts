@@ -48,8 +48,8 @@ export interface TrackedClient {
   onConnack(sessionPresent: boolean): void;
   /** Called before onEnd(). */
   onKeepAliveTimeout(): void;
-  /** `error` is set if the client or the network is at fault. */
-  onEnd(error?: Error): void;
+  /** `error` is set if the client or the network is at fault. `keepsWill` is false after a normal DISCONNECT. */
+  onEnd(error?: Error, keepsWill?: boolean): void;
 }
 
 export interface Extension {

@@ -827,7 +827,7 @@ export class Connection
       this.#deps.bans?.ended(this.clientId);
     }
     if (state.phase === 'connecting' && state.link) this.#detach(state.link, end.detach);
-    if ('tracked' in state) state.tracked?.onEnd(end.error);
+    if ('tracked' in state) state.tracked?.onEnd(end.error, end.detach.kind === 'lost' || end.detach.keepsWill);
     else this.#deps.extension.current?.onEarlyEnd(this.peer, end.error);
     if (this.#isTransportClosed) this.#closed();
   }

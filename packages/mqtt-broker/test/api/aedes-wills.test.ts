@@ -30,6 +30,7 @@ const prefix: Handler = (client, packet, done) => {
   packet.topic = `${Reflect.get(client as object, 'tenant')}/${packet.topic}`;
   done(null);
 };
+const stamp: Handler = (_client, packet, done) => done(void Object.assign(packet, { payload: 'stamped' }));
 const allow: Handler = (_client, _packet, done) => done(null);
 const deny: Handler = (_client, _packet, done) => done(new Error('no'));
 const fail: Handler = () => {
@@ -69,6 +70,8 @@ describe.each([
     ['is changed by an asynchronous handler', later(prefix), later(prefix), ['north/door off']],
     ['keeps the change of CONNECT', prefix, moveTo('other'), ['north/door off']],
     ['takes a change that is made only when it is due', allow, prefix, ['north/door off']],
+    ['keeps the payload of CONNECT', stamp, allow, ['door stamped']],
+    ['takes a later topic if only its payload was changed', stamp, prefix, ['north/door off']],
     ['is withheld by a denial', prefix, deny, []],
     ['is withheld by an exception', prefix, fail, []],
     ['that is allowed only when due takes that change', deny, prefix, ['north/door off']],
@@ -83,6 +86,46 @@ describe.each([
     await (device === DELAYED ? lose : connect)(aedes, device);
     aedes.authorizePublish = whenDue;
     expect(await willsOf(aedes)).toEqual(published);
+  });
+});
+
+describe.each([true, false])('With clean = %s, a will', (clean) => {
+  const close = (aedes: Aedes) => aedes[Symbol.asyncDispose]();
+
+  function record(aedes: Aedes): string[] {
+    const topics: string[] = [];
+    aedes.on('publish', ({ topic }) => topic.endsWith('door') && topics.push(topic));
+    return topics;
+  }
+
+  it.each(['loss', 'takeover', 'shutdown', 'DISCONNECT'])('is not judged after clientDisconnect (%s)', async (end) => {
+    const calls: string[] = [];
+    const aedes = await start({
+      authorizePublish: (client, packet, done) => {
+        calls.push('judged');
+        (calls.includes('left') ? deny : allow)(client, packet, done);
+      },
+    });
+    aedes.once('clientDisconnect', () => calls.push('left'));
+    const [topics, left] = [record(aedes), new Promise((resolve) => aedes.once('clientDisconnect', resolve))];
+    const device = await connect(aedes, { ...DEVICE, clean });
+    if (end === 'loss') device.stream.destroy();
+    if (end === 'takeover') await connect(aedes, { clientId: 'device', clean });
+    if (end === 'DISCONNECT') device.end();
+    if (end !== 'shutdown') await left;
+    await close(aedes);
+    expect([calls, topics]).toEqual(
+      end === 'DISCONNECT' ? [['judged', 'left'], []] : [['judged', 'judged', 'left'], ['door']],
+    );
+  });
+
+  it('is published if an asynchronous permission arrives during shutdown', async () => {
+    const aedes = await start({ authenticate, authorizePublish: deny });
+    const topics = record(aedes);
+    await connect(aedes, { ...DEVICE, clean });
+    aedes.authorizePublish = (...values) => void setTimeout(prefix, 20, ...values); // a database's latency
+    await close(aedes);
+    expect(topics).toEqual(['north/door']);
   });
 });
 

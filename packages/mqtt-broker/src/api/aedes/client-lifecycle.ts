@@ -18,6 +18,7 @@ import { asError, callHandler, unverified } from './default-handlers.js';
 import { changedConnect, withSession } from './handler-changes.js';
 import { asConnect } from './packet-conversion.js';
 import { naming, pluginOf } from './plugin-context.js';
+import type { WillReviewer } from './will-reviewer.js';
 
 type Refusal = Extract<Authentication, { kind: 'refused' }>;
 
@@ -27,13 +28,20 @@ export class ClientLifecycle implements TrackedClient {
   readonly #client: Client;
   readonly #connection: ExtendedConnection;
   readonly #builtIn: ConnectionDeps['authenticate'];
+  readonly #wills: WillReviewer;
   #state: 'connecting' | 'registered' | 'ended' = 'connecting';
   #refusal: Refusal | undefined;
 
-  constructor(client: Client, connection: ExtendedConnection, builtIn: ConnectionDeps['authenticate']) {
+  constructor(
+    client: Client,
+    connection: ExtendedConnection,
+    builtIn: ConnectionDeps['authenticate'],
+    wills: WillReviewer,
+  ) {
     this.#client = client;
     this.#connection = connection;
     this.#builtIn = builtIn;
+    this.#wills = wills;
     client.connecting = true;
     client.onClosing = () => connection.closeByExtension();
   }
@@ -158,11 +166,13 @@ export class ClientLifecycle implements TrackedClient {
     this.#client.broker.tell('keepaliveTimeout', this.#client);
   }
 
-  onEnd(error?: Error): void {
+  onEnd(error?: Error, keepsWill = false): void {
     if (this.#state === 'ended') return;
     const client = this.#client;
     const wasRegistered = this.#state === 'registered';
     this.#state = 'ended';
+    client.closed = true; // as in aedes, when the handler judges the will
+    if (wasRegistered && keepsWill) this.#wills.onLost(client);
     client.end();
     if (this.#refusal !== undefined) this.#emitConnack(connectReturnCode(this.#refusal.reasonCode), false);
     client.emitFailure(error);

@@ -82,7 +82,7 @@ export class ConnectionAdapter implements Extension {
       });
     if (!this.#isStandalone)
       client.maySubscribe = (request) => connections.authorizer.maySubscribe(connection, request);
-    return new ClientLifecycle(client, connection, connections.authenticate);
+    return new ClientLifecycle(client, connection, connections.authenticate, this.#deps.wills);
   }
 
   #newClient(peer: PeerAddress): Client {

@@ -28,11 +28,17 @@ interface ConnectChecks {
   readonly asHook: (invoke: () => unknown) => Checked<PublishPacket>;
 }
 
+interface Author {
+  readonly client: Client;
+  readonly sent: Will;
+  dueAnswer?: Answer | Promise<Answer>;
+}
+
 export class WillReviewer {
   readonly #owner: ClientOwner;
   readonly #departed: WillClientTracker;
   /** A client id does not identify the author of a will, because another user may have taken it since. */
-  readonly #authors = new WeakMap<WillReview, Client>();
+  readonly #authors = new WeakMap<WillReview | Client, Author>();
 
   constructor(owner: ClientOwner, departed: WillClientTracker) {
     this.#owner = owner;
@@ -58,33 +64,50 @@ export class WillReviewer {
       return 'drop';
     }
     if (typeof will === 'string') return will;
-    const review = { isAllowed: allowed !== undefined, ...(isChanged && { original: ownWill(sent) }) };
-    this.#authors.set(review, client);
+    const author = { client, sent: ownWill(sent) };
+    const review = { isAllowed: allowed !== undefined, ...(isChanged && { original: author.sent }) };
+    this.#authors.set(review, author).set(client, author);
     return { ...will, review };
+  }
+
+  /** Judges a will without a delay at once, because programs forget a client in the event `clientDisconnect`. */
+  onLost(client: Client): void {
+    const author = this.#authors.get(client);
+    if (author && client.willSettings?.delaySeconds === 0) void this.#dueAnswer(author);
+  }
+
+  /** Calls the handler only once. A failure counts as a denial. */
+  #dueAnswer(author: Author): Answer | Promise<Answer> {
+    if (author.dueAnswer !== undefined) return author.dueAnswer;
+    try {
+      const answer = this.#ask(author.client, author.sent);
+      author.dueAnswer = answer instanceof Promise ? answer.catch((): Answer => 'deny') : answer;
+    } catch {
+      author.dueAnswer = 'deny';
+    }
+    return author.dueAnswer;
   }
 
   /** Returns the will to publish, if any. */
   whenDue(clientId: string, stored: Will, review?: WillReview): Will | undefined | Promise<Will | undefined> {
     // After a crash, wills are due before the program can assign its handler. The default must not overrule that one.
     if (review && !this.#owner.hasHandler('authorizePublish')) return review.isAllowed ? stored : undefined;
-    const client = review
-      ? this.#authors.get(review)
-      : (this.#departed.clientOf(clientId) ?? this.#owner.clients[clientId]);
+    const author = review && this.#authors.get(review);
+    const client = review ? author?.client : (this.#departed.clientOf(clientId) ?? this.#owner.clients[clientId]);
     const take = (answer: Answer): Will | undefined => {
       if (typeof answer === 'string') return undefined;
       if (client?.willSettings) client.willSettings.topicName = answer.topicName;
       return answer;
     };
     try {
-      const answer = this.#ask(client ?? null, review?.original ?? stored);
+      const answer = author ? this.#dueAnswer(author) : this.#ask(client ?? null, review?.original ?? stored);
       if (!review?.isAllowed) return answer instanceof Promise ? answer.then(take) : take(answer);
       if (answer instanceof Promise)
         answer.catch(() => {}); // the verdict at CONNECT applies
-      // A handler may need what the program learns about the client after CONNECT.
-      else if (answer === 'deny' || (client && !review.original)) return take(answer);
+      else if (answer === 'deny' || (client && replacesStored(answer, stored, review))) return take(answer);
       return stored;
     } catch {
-      return review?.isAllowed && !client ? stored : undefined;
+      return review?.isAllowed ? stored : undefined;
     }
   }
 
@@ -110,4 +133,13 @@ export class WillReviewer {
       },
     );
   }
+}
+
+/**
+ * A handler may need what the program learns about the client after CONNECT. So its second answer applies if the first
+ * changed nothing, or if only the second changes the topic.
+ */
+function replacesStored(answer: Answer, { topicName }: Will, { original }: WillReview): boolean {
+  if (original === undefined) return true;
+  return original.topicName === topicName && typeof answer !== 'string' && answer.topicName !== topicName;
 }

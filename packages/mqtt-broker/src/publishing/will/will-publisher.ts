@@ -184,7 +184,7 @@ export class WillPublisher {
     const login =
       next && client && (this.#deps.permissions.provisional?.loginToStore(client) ?? client.loginPermissions);
     const review = next?.will.review;
-    const mayChangeTopic = review !== undefined && review.original === undefined;
+    const mayChangeTopic = review && (review.original ?? next.will).topicName === next.will.topicName;
     const loginPermissions = mayChangeTopic ? login : next && narrowLogin(login, 'publish', [next.will.topicName]);
     session.will = next && {
       ...next,
@@ -293,10 +293,12 @@ export class WillPublisher {
 
   async #sendWhenReviewed(due: DueWill, reviewed: Promise<Will | undefined>): Promise<WillOutcome> {
     this.#untried.delete(due.record);
-    const limit = { clock: this.#deps.clock, timeoutMs: RETRIES_MAX * RETRY_MS };
+    const { clock } = this.#deps;
+    const awaitedUntilMs = clock.now() + BLOCKING_MS_MAX; // a shutdown keeps the storage open for this long
+    const limit = { clock, timeoutMs: RETRIES_MAX * RETRY_MS };
     const isAnswered = await settleWithTimeout(reviewed, limit, { read: () => true, failed: () => false });
     const will = isAnswered ? await reviewed : undefined;
-    if (this.#state === 'closed') return 'waits';
+    if (this.#state === 'closed' && clock.now() >= awaitedUntilMs) return 'waits';
     // The topic was unknown until now, so a client that has reconnected may have published to it unnoticed.
     if (due.isUrgent && will?.topicName !== due.will.topicName) due.isSuperseded = true;
     return this.#permit(due, will) ? await this.#send(due, RETRIES_MAX) : this.#settle(due);
