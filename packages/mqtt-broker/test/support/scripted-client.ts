@@ -32,6 +32,8 @@ export interface Received {
 }
 
 export interface ClientOptions {
+  /** Default: 0, so that no live message is held behind retained ones. */
+  readonly burstBytes?: number;
   readonly maySend?: SessionPort['maySend'];
   readonly clientId: string;
   readonly username?: string | undefined;
@@ -103,7 +105,7 @@ export class ScriptedClient {
       },
       {
         flushScheduler: new FlushScheduler(clock),
-        limits: { highWaterBytes: 1 << 30, bytesMax: 1 << 30, burstBytes: 0, burstMs: 0 },
+        limits: { highWaterBytes: 1 << 30, bytesMax: 1 << 30, burstBytes: options.burstBytes ?? 0, burstMs: 0 },
         owner: {
           clientId: 'scripted',
           onWritable: () => {},

@@ -92,10 +92,22 @@ export class RetainedOnSubscribe {
     const known = await retained.settledSoon(catchUp);
     const followsLog = asked !== undefined && subscriptions.some(({ target }) => retained.mayMatch(target.filter));
     const logEnds = followsLog ? await pendingStarts.dispatchedSoon(asked) : undefined;
+    if (logEnds !== undefined && this.#holdsReplacedValue(session)) await retained.settledSoon();
     const due = subscriptions.flatMap((subscription) => this.#dueOf(session, subscription) ?? []);
     orders.resolve(session, position, { subscriptions: due, isSettled: known === 'all', logEnds });
     if (known === 'all' && followsLog === (logEnds !== undefined)) return;
     for (const { record } of subscriptions) void this.#sendLater(session, record);
+  }
+
+  /**
+   * A lagging log can dispatch a retained message after the store has applied its successor. The topic then counts as
+   * being replaced, and a read would defer it. Only another barrier settles that, because the brokers' clocks differ.
+   */
+  #holdsReplacedValue(session: Session): boolean {
+    const { retained, orders } = this.#deps;
+    return (orders.of(session)?.held.messages() ?? []).some(
+      ({ message }) => message.retain && retained.isChangedSince(message.topicName, message.publishedAtMs),
+    );
   }
 
   /** Returns a subscription's record for a handover, marked if retained messages are pending. */
