@@ -39,7 +39,7 @@ import { BROKER_VERSION } from './api/sys/broker-version.js';
 import { SysTopics } from './api/sys/sys-topics.js';
 import { WorkerHost } from './api/workers/worker-host.js';
 import { WorkerSet } from './api/workers/worker-set.js';
-import type { QueueWorker, WorkHandler, WorkOptions } from './api/workers/worker-types.js';
+import type { QueueWorker, WorkContext, WorkHandler, WorkOptions } from './api/workers/worker-types.js';
 import type { Feature } from './cluster/broker-list.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
 import type { ClientReader } from './connection/client-reader.js';
@@ -866,7 +866,12 @@ export class Broker implements AsyncDisposable {
    * finally becomes a dead letter. Errors: INVALID_ARGUMENT, INVALID_OPTION, QUEUE_CONFLICT, QUEUE_UNAVAILABLE,
    * QUOTA_EXCEEDED, CONNECTION_CLOSED, ENGINE_CLOSED, MetaError.
    */
-  work(queue: string, topicFilter: string, handler: WorkHandler, options?: WorkOptions): Promise<QueueWorker> {
+  work(
+    queue: string,
+    topicFilter: string,
+    handler: WorkHandler<Required<WorkContext>>,
+    options?: WorkOptions,
+  ): Promise<QueueWorker> {
     return this.#workers.start(queue, topicFilter, handler, options);
   }
 

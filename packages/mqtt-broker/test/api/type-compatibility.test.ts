@@ -2,7 +2,15 @@
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { type ClientTransport, createBroker, type ListenerOptions } from '@robustmq/mqtt-broker';
+import {
+  type ClientTransport,
+  createBroker,
+  type ListenerOptions,
+  type WorkContext,
+  type WorkHandler,
+  type WorkMessage,
+} from '@robustmq/mqtt-broker';
+import type { Client } from '@robustmq/mqtt-broker/client';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 
@@ -32,4 +40,22 @@ it('A table has a row for every kind of transport', () => {
     memory: 'memory',
   };
   expect(Object.keys(carriers)).toHaveLength(6);
+});
+
+it('A unit test calls its handler without a key, while an inline handler always gets one', async () => {
+  const message: WorkMessage = { topicName: 'a', payload: Buffer.of(), qos: 1, properties: undefined, publisherId: '' };
+  const context: WorkContext = { jobId: '7', attempt: 1, signal: new AbortController().signal };
+  const handler: WorkHandler = (_, { jobId }) => jobId;
+  expect(handler(message, context)).toBe('7');
+
+  await using broker = await createBroker({ listeners: [], logger: {} });
+  const client: Pick<Client, 'work'> = broker;
+  await broker.work('typed', 'a', handler);
+  await client.work('remote', 'a', (_, { idempotencyKey }): string => idempotencyKey);
+  await broker.queues.add('inline', { filter: 'a' });
+  await broker.publish({ ...message, idempotencyKey: 'order-1' });
+  const key = new Promise<string>((resolve) =>
+    broker.work('inline', 'a', (_, { idempotencyKey }) => resolve(idempotencyKey)),
+  );
+  expect(await key).toBe('order-1');
 });

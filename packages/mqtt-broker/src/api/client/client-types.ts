@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { LoggerOption } from '@robustmq/stdx/logger';
 import type { ApplicationMessage } from '../../protocol/application-message.js';
-import type { QueueWorker, WorkHandler, WorkOptions } from '../workers/worker-types.js';
+import type { QueueWorker, WorkContext, WorkHandler, WorkOptions } from '../workers/worker-types.js';
 
 export interface ConnectOptions {
   /** One address, or those of a cluster's brokers, which are tried in order: mqtt://, mqtts://, ws:// or wss://. */
@@ -25,7 +25,12 @@ export interface Client extends AsyncDisposable {
    * Errors: QUEUE_NOT_FOUND, QUEUE_CONFLICT, NOT_AUTHORIZED, QUOTA_EXCEEDED, UNSUPPORTED_PROTOCOL_VERSION (the server is
    * older than release 0.8), CONNECTION_CLOSED, ENGINE_CLOSED, INVALID_ARGUMENT, INVALID_OPTION.
    */
-  work(queue: string, topicFilter: string, handler: WorkHandler, options?: ClientWorkOptions): Promise<QueueWorker>;
+  work(
+    queue: string,
+    topicFilter: string,
+    handler: WorkHandler<Required<WorkContext>>,
+    options?: ClientWorkOptions,
+  ): Promise<QueueWorker>;
   /**
    * Publishes at QoS 0 or 1, in the order of the calls. At QoS 1, it resolves once the server has stored the message
    * for its queues, or with a warning if nothing takes it. After a lost connection, the pending messages are sent again

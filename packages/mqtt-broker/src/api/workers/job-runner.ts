@@ -10,7 +10,7 @@ import { MqttError } from '../../protocol/errors.js';
 import { idempotencyKeyOf } from '../../protocol/idempotency-key.js';
 import { handlerRejection, type Rejection } from '../../sessions/delivery/delivery-interfaces.js';
 import { isPermanent } from './permanent-job-error.js';
-import type { WorkHandler, WorkMessage } from './worker-types.js';
+import type { WorkContext, WorkHandler, WorkMessage } from './worker-types.js';
 
 /** Beyond these limits the worker is congested, and the queue treats it like a slow client. */
 const WAITING = { jobsMax: 1000, bytesMax: 16 * 1024 * 1024 };
@@ -36,7 +36,7 @@ interface Run {
 
 interface JobRunnerDeps {
   readonly clock: Clock;
-  readonly handler: WorkHandler;
+  readonly handler: WorkHandler<Required<WorkContext>>;
   readonly onFailure: (job: Job, error: unknown) => void;
 }
 

@@ -3,7 +3,7 @@ import { keepProcessAlive } from '@robustmq/stdx/clock';
 import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { check, MqttError } from '../../protocol/errors.js';
 import { Worker, type WorkerDeps } from './worker.js';
-import type { QueueWorker, WorkHandler, WorkOptions } from './worker-types.js';
+import type { QueueWorker, WorkContext, WorkHandler, WorkOptions } from './worker-types.js';
 
 export const QUEUE_OPTIONS = ['strategy', 'deliveriesMax', 'retryDelayMs', 'ackTimeoutMs', 'inflightMax'] as const;
 /** A broker's shutdown has further steps, and Fastify allows a closing hook ten seconds. */
@@ -26,7 +26,7 @@ export class WorkerSet {
   async start(
     name: string,
     topicFilter: string,
-    handler: WorkHandler,
+    handler: WorkHandler<Required<WorkContext>>,
     options: WorkOptions = {},
   ): Promise<QueueWorker> {
     const queue = { group: check.string('queue', name), filter: check.string('topicFilter', topicFilter) };
@@ -87,8 +87,8 @@ export const optionalTimeout = (name: string, given: number | null | undefined):
   given == null ? undefined : check.integer(name, given);
 
 /** Each job gets its own resource, so that a handler's AsyncLocalStorage.enterWith() does not reach the next job. */
-function inCurrentContext(handler: WorkHandler): WorkHandler {
-  const inOwnScope: WorkHandler = (message, context) =>
+function inCurrentContext(handler: WorkHandler<Required<WorkContext>>): typeof handler {
+  const inOwnScope: typeof handler = (message, context) =>
     new AsyncResource('QueueJob').runInAsyncScope(handler, undefined, message, context);
   const caller = new AsyncResource('QueueWorker');
   return (message, context) => caller.runInAsyncScope(inOwnScope, undefined, message, context);

@@ -35,8 +35,11 @@ export interface WorkMessage {
 export interface WorkContext {
   /** An opaque id that stays the same through retries, restarts and the resending of a dead letter. */
   readonly jobId: string;
-  /** The key that publish() was given, or else `jobId`. Runs with the same key are repeats, and may overlap. */
-  readonly idempotencyKey: string;
+  /**
+   * The key that publish() was given, or else `jobId`. Runs with the same key are repeats, and may overlap. work() always
+   * sets it, so a handler can take a `Required<WorkContext>`.
+   */
+  readonly idempotencyKey?: string;
   /** 1 plus the number of failed attempts. It starts again when a dead letter is resent. */
   readonly attempt: number;
   /** Aborts when the message has returned to the queue. The handler's result is then ignored. */
@@ -44,7 +47,10 @@ export interface WorkContext {
 }
 
 /** Returning or resolving acknowledges the message. Throwing or rejecting retries it, except with a PermanentJobError. */
-export type WorkHandler = (message: WorkMessage, context: WorkContext) => unknown;
+export type WorkHandler<Context extends WorkContext = WorkContext> = (
+  message: WorkMessage,
+  context: Context,
+) => unknown;
 
 /** A member of a queue, which keeps the process alive until it is closed. */
 export interface QueueWorker extends AsyncDisposable {

@@ -10,7 +10,7 @@ import { type RetryOptions, retry, retryUntilAborted } from '@robustmq/stdx/retr
 import { MqttError } from '../../protocol/errors.js';
 import { type Job, JobRunner } from './job-runner.js';
 import type { WorkerQueue } from './worker-host.js';
-import type { WorkHandler } from './worker-types.js';
+import type { WorkContext, WorkHandler } from './worker-types.js';
 
 const RETRY_MS = 500;
 /** Outlasts an election or the start of a peer. */
@@ -49,7 +49,7 @@ export interface WorkerDeps {
 }
 
 interface WorkerSpec extends WorkerQueue {
-  readonly handler: WorkHandler;
+  readonly handler: WorkHandler<Required<WorkContext>>;
 }
 
 export class Worker {
