@@ -9,7 +9,10 @@ export const WORKER_PROPERTY = ['robustmq-worker', '1'] as const;
 /** A publisher sends it in CONNECT, to ask for UNSTORED_PROPERTY. */
 export const PUBLISHER_PROPERTY = ['robustmq-publisher', '1'] as const;
 
-/** In the broker's DISCONNECT: no message that it has left unanswered was stored or delivered. */
+/**
+ * In the broker's DISCONNECT: no message that it has left unanswered was stored or delivered.
+ * In a PUBACK with the reason code of a quota: this message was not stored.
+ */
 export const UNSTORED_PROPERTY = ['unacknowledged', 'not-stored'] as const;
 
 /** The Authentication Method of a worker that renews its password. */

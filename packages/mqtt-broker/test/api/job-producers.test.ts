@@ -2,6 +2,8 @@
 
 import type { Duplex } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
+import { StorageError } from '@robustmq/storage-adapter';
 import { connectOver } from '../../src/api/client/connect.js';
 import type { ApplicationMessage, Client, WorkContext } from '../../src/client/index.js';
 import { MqttError } from '../../src/protocol/errors.js';
@@ -36,6 +38,7 @@ beforeEach(async () => {
   warn.mockClear();
 });
 afterEach(async () => {
+  jest.restoreAllMocks();
   await settled(test, client.close());
   await test.close();
 });
@@ -46,7 +49,7 @@ const job = (key?: string, topicName = 'orders/1'): ApplicationMessage => ({
   qos: 1,
   idempotencyKey: key,
 });
-const outcomeOf = (call: Promise<void>) =>
+const outcomeOf = (call: Promise<unknown>) =>
   call.then(
     () => 'stored',
     ({ code, next }) => `${code} ${next}`,
@@ -182,4 +185,37 @@ it('reports an unknown outcome if the storage of the server has failed', async (
   );
   expect(error).toBeInstanceOf(MqttError);
   expect(error).toMatchObject({ code: 'REQUEST_REFUSED', next: 'unknown' });
+});
+
+it.each([
+  ['DISK_FULL', 'orders/1'],
+  ['OVERLOADED', 'orders/1'],
+  ['DISK_FULL', '$delayed/9/orders/1'],
+] as const)('reports %s for %s as a quota, whether or not the job may be stored', async (code, topic) => {
+  const refused = new StorageError(code, 'failure injected by a test');
+  for (const failure of [withUnknownOutcome(refused), refused]) {
+    jest.spyOn(storage, 'append').mockRejectedValue(failure);
+    const error = client.publish(job('a', topic)).catch((thrown: unknown) => thrown);
+    expect(await settled(test, error)).toMatchObject({ code: 'QUOTA_EXCEEDED', reasonCode: 0x97, next: failure.next });
+  }
+});
+
+it('reports no effect if a limit refuses a retained message', async () => {
+  await using small = await TestBroker.start({ engine: { retainedMessagesMax: 1 } });
+  const own = await connectOver(
+    { clock: small.clock, dial: async () => small.openStream() },
+    { url: 'mqtt://a', logger: { warn } },
+  );
+  const retain = (topic: string) => settled(small, outcomeOf(own.publish({ ...job('a', topic), retain: true })));
+  expect([await retain('a'), await retain('b')]).toEqual(['stored', 'QUOTA_EXCEEDED later']);
+  await settled(small, own.close());
+});
+
+it('reports an unknown outcome if a publish after close() may be stored', async () => {
+  await settled(test, test.broker.close());
+  const refused = new StorageError('DISK_FULL', 'failure injected by a test');
+  const append = jest.spyOn(storage, 'append').mockRejectedValue(withUnknownOutcome(refused));
+  expect(await settled(test, outcomeOf(test.broker.publish(job())))).toBe('ENGINE_CLOSED unknown');
+  append.mockRejectedValue(refused);
+  expect(await settled(test, outcomeOf(test.broker.publish(job())))).toBe('ENGINE_CLOSED elsewhere');
 });

@@ -210,9 +210,9 @@ export class Publisher {
     const pending = this.#inflight.get(packetId);
     if (pending === undefined) return;
     this.#inflight.delete(packetId);
-    const { topicName, retain } = pending.packet;
+    const { topicName } = pending.packet;
     if (reasonCode === ReasonCode.noMatchingSubscribers) this.#deps.unmatchedJobs.warn(topicName);
-    pending.mayBeStored ||= leavesOutcomeUnknown(reasonCode, retain);
+    pending.mayBeStored ||= leavesOutcomeUnknown(reasonCode, properties);
     const what = (): string => `the message to ${JSON.stringify(topicName)}`;
     this.#settle(pending, isFailure(reasonCode) ? refusal(what(), reasonCode, properties) : undefined);
     this.#send();
@@ -265,11 +265,11 @@ export class Publisher {
   }
 }
 
-/** Whether a PUBACK may report failed storage. A retained message is written twice, and a full disk may refuse only one. */
-const leavesOutcomeUnknown = (reasonCode: ReasonCode, retain: boolean): boolean =>
+/** Whether a PUBACK may report failed storage. Full or overloaded storage has the reason code of a quota. */
+const leavesOutcomeUnknown = (reasonCode: ReasonCode, properties: Properties | undefined): boolean =>
   reasonCode === ReasonCode.unspecifiedError ||
   reasonCode === ReasonCode.implementationSpecificError ||
-  (retain && reasonCode === ReasonCode.quotaExceeded);
+  (reasonCode === ReasonCode.quotaExceeded && !hasUserProperty(properties, UNSTORED_PROPERTY));
 
 /** Errors: INVALID_OPTION, TOPIC_NAME_INVALID, PACKET_TOO_LARGE. */
 function packetOf(message: ApplicationMessage): Pending['packet'] {

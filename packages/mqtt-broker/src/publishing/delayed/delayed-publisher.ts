@@ -45,6 +45,7 @@ import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
 import { TRANSIT_MS_MAX } from '../../sessions/delivery/message-expiry.js';
 import type { PendingAck } from '../../sessions/delivery/pending-ack.js';
+import { isOutcomeUnknown } from '../../sessions/state/meta-write-batcher.js';
 import type { LinkToClient } from '../../sessions/state/session.js';
 import { mayBeApplied } from '../../storage/log/ambiguous-append-resolver.js';
 import { type AttemptDeps, findEarlierAttempt } from '../../storage/log/find-earlier-attempt.js';
@@ -233,6 +234,7 @@ export class DelayedPublisher {
           return;
         }
         this.#unrecorded.delete(key);
+        ack.mayBeStored = isOutcomeUnknown(error);
         ack.acks?.fail(ack, reasonOfFailure(error), textOfFailure(error));
       },
     );
@@ -339,7 +341,7 @@ export class DelayedPublisher {
     const advice = qos > 0 ? ': its client must send it again' : '';
     this.#unstored.log(
       { topic: topicName, qos, error: errorMessage(error) },
-      mayBeApplied(error)
+      isOutcomeUnknown(error)
         ? `it is unknown whether a delayed message was stored${advice}`
         : `a delayed message was not stored${advice}`,
     );

@@ -34,6 +34,7 @@ export class PendingPublish implements PendingAck {
   acks: AckQueue | undefined;
   onForgottenStored: PendingAck['onForgottenStored'];
   answer: ReasonCode | undefined;
+  declare mayBeStored?: boolean;
   /** The answer if nothing fails. */
   successCode: ReasonCode = ReasonCode.success;
   /** Number of outstanding dependencies: appends, earlier messages and peers (publish-ack-tracker.ts). */

@@ -12,6 +12,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { idOfPosition, type MessageDeduplicator } from '../../cluster/message-deduplicator.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
+import { isOutcomeUnknown } from '../../sessions/state/meta-write-batcher.js';
 import { mayBeApplied } from '../../storage/log/ambiguous-append-resolver.js';
 import { reasonOfFailure, textOfFailure } from '../../storage/log/storage-reason-code.js';
 import type { AckLatency } from './ack-latency.js';
@@ -72,6 +73,8 @@ export class PublishAckTracker {
       assert(acks.waitingQoS0 >= 0, 'a message must be settled only once');
     } else if (next === 'repeat') acks.disconnect(publication.answer);
     else if (failure !== undefined) {
+      // A retained message is written twice, and storage may have refused only one of the writes.
+      publication.mayBeStored = message.retain || publication.at !== undefined || isOutcomeUnknown(failure);
       publication.releaseContent();
       acks.fail(publication, publication.answer, textOfFailure(failure));
     } else acks.release();

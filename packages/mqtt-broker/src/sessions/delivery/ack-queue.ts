@@ -9,6 +9,7 @@ import { ackFirstByte, encodeAck } from '../../protocol/encode.js';
 import { PacketType } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import { reasonText } from '../../protocol/reason-text.js';
+import { UNSTORED_PROPERTY } from '../../protocol/worker-protocol.js';
 import type { DeliveryLink } from './delivery-interfaces.js';
 import type { OrderedAcks, PendingAck } from './pending-ack.js';
 import type { CloseCause } from './session-connection-interface.js';
@@ -77,7 +78,8 @@ export class AckQueue implements OrderedAcks {
    */
   acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode, text?: string): void {
     assert(packetId !== 0, 'an acknowledged packet must have an id');
-    if (this.#waiting === undefined) this.#write(packetId, qos, reason, text);
+    if (this.#waiting === undefined)
+      this.#write(packetId, qos, reason, text === undefined ? undefined : { refusal: text });
     else if (text === undefined || this.version !== 5) this.push({ packetId, qos, answer: reason, acks: this });
     else this.push({ packetId, qos, answer: reason, acks: this, refusal: text });
   }
@@ -163,7 +165,7 @@ export class AckQueue implements OrderedAcks {
       this.#head++;
       if (next.qos === 1) this.waitingQoS1--;
       assert(this.waitingQoS1 >= 0, 'the pending ack count must not be negative');
-      this.#write(next.packetId, next.qos, next.answer, text);
+      this.#write(next.packetId, next.qos, next.answer, next);
     }
     if (this.#head === waiting.length) {
       assert(this.waitingQoS1 === 0, 'an empty queue must have no pending acks');
@@ -178,14 +180,21 @@ export class AckQueue implements OrderedAcks {
     }
   }
 
-  #write(packetId: number, qos: 1 | 2, reasonCode: ReasonCode, text?: string): void {
+  #write(
+    packetId: number,
+    qos: 1 | 2,
+    reasonCode: ReasonCode,
+    details?: Pick<PendingAck, 'refusal' | 'mayBeStored'>,
+  ): void {
     const { port, profile } = this.#link;
     if (reasonCode === ReasonCode.success || port.version !== 5) {
       port.writeBuffer.writeAck(qos === 1 ? PUBACK_FIRST_BYTE : PUBREC_FIRST_BYTE, packetId);
       return;
     }
-    const reasonString = text ?? reasonText(reasonCode);
-    const properties = reasonString === undefined ? undefined : { reasonString };
+    const reasonString = details?.refusal ?? reasonText(reasonCode);
+    const explained = reasonString === undefined ? undefined : { reasonString };
+    const isMarked = port.resendsUnstored && reasonCode === ReasonCode.quotaExceeded && !details?.mayBeStored;
+    const properties = isMarked ? { ...explained, userProperties: [UNSTORED_PROPERTY] } : explained;
     const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
     const bytes = encodeAck(type, { packetId, reasonCode, properties }, profile);
     if (bytes) port.writeBuffer.write(bytes);

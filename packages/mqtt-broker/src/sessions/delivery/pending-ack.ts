@@ -19,6 +19,8 @@ export interface PendingAck {
   answer: ReasonCode | undefined;
   /** Why the packet is refused, if the reason code does not say it. */
   refusal?: string | undefined;
+  /** Set if the packet is refused although its message may be stored. */
+  mayBeStored?: boolean;
   /** The position of the message, once it is stored. */
   readonly at?: StoredAt | undefined;
   /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */

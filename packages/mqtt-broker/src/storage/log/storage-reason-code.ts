@@ -17,8 +17,5 @@ export const textOfFailure = (failure: unknown): string | undefined =>
 export function reasonOfFailure(failure: unknown): ReasonCode {
   if (failure instanceof MqttError && ALLOWED_REASON_CODES.puback.has(failure.reasonCode)) return failure.reasonCode;
   if (!(failure instanceof StorageError)) return ReasonCode.unspecifiedError;
-  // The reason code of a quota tells the publisher that the message is not stored.
-  return failure.code in LIMITS && failure.next !== 'unknown'
-    ? ReasonCode.quotaExceeded
-    : ReasonCode.implementationSpecificError;
+  return failure.code in LIMITS ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
 }
