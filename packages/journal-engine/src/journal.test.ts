@@ -1,7 +1,8 @@
 import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
@@ -62,4 +63,21 @@ describe('a journal on a real disk', () => {
     expect(await readAll(journal, shard)).toEqual(['0:a', '1:b', '2:c', '3:d', '4:e']);
     await journal.close();
   });
+});
+
+it.each([
+  ['DEADLINE', 'unknown'],
+  ['UNAVAILABLE', 'later'],
+] as const)('a change of a shard whose metadata write fails with %s has next: %s', async (code, next) => {
+  const meta = createMemoryMeta();
+  const journal = await start({ directory: await newDirectory(), meta });
+  const shard = await journal.storage.createShard('old', { cleanup: 'keep' });
+  const transact = jest.spyOn(meta, 'transact').mockRejectedValue(new MetaError(code, 'failure injected by a test'));
+  const changes = await Promise.allSettled([
+    journal.storage.createShard('new', { cleanup: 'keep' }),
+    journal.storage.deleteShard(shard),
+  ]);
+  transact.mockRestore();
+  await journal.close();
+  for (const change of changes) expect(Object(change).reason).toMatchObject({ code: 'UNAVAILABLE', next });
 });

@@ -112,6 +112,18 @@ describe('a stream of proposals', () => {
     return { stream, clock, ended };
   }
 
+  it.each([
+    ['unknown', 'unknown'],
+    ['never', 'elsewhere'],
+  ] as const)('reports the outcome %s of a closing node as %s', async (next, reported) => {
+    const closed = new MetaError('CLOSED', 'The node is closing.', { next });
+    const { stream } = open(await serve(submittingBy(solo(), () => Promise.reject(closed))));
+    await expect(stream.submit(put('a'), { timeoutMs: 1000 })).rejects.toMatchObject({
+      code: 'UNAVAILABLE',
+      next: reported,
+    });
+  });
+
   it('batches proposals into one message, and matches responses in any order', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target);

@@ -54,7 +54,7 @@ describe('group offsets', () => {
     others = new GroupOffsets(meta.connect(), clock, 0);
     await offsets.commit('group', at(1));
     way.state = 'hangs';
-    await expect(offsets.commit('group', at(57))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    await expect(offsets.commit('group', at(57))).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'unknown' });
     way.state = 'open';
   });
 

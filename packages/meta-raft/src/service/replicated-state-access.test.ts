@@ -104,6 +104,14 @@ describe('a follower', () => {
     expect(await access.keepLeaseAlive('7')).toEqual({ ttlMs: 3_000 });
   });
 
+  it('reports an unknown outcome if it closes before it has applied a committed write', async () => {
+    leaderCalls.propose = async () => ({ kind: 'transacted', branch: 'then', revision: 7, answers: [] });
+    const written = access.propose({ body: put });
+    await clock.advanceAndSettle(10);
+    access.close();
+    await expect(written).rejects.toMatchObject({ code: 'CLOSED', next: 'unknown' });
+  });
+
   it('acknowledges a write that it received in a snapshot', async () => {
     const entry = {
       index: 1,

@@ -8,6 +8,7 @@ import { PacketType } from '../../src/protocol/packets.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
 import { QueueDeadLetters } from '../../src/share-groups/dead-letters/queue-dead-letters.js';
 import { JobStore } from '../../src/share-groups/jobs/job-store.js';
+import { QueueStore } from '../../src/share-groups/queues/queue-store.js';
 import type { Discard } from '../../src/storage/losses/discard.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/test-broker.js';
 
@@ -341,4 +342,28 @@ it('runs retried jobs in the order of publication and before the later ones of t
   await done(test.broker.publish({ topicName: 'jobs/2', payload: '', qos: 1 }));
   await test.restart();
   expect(await succeed()).toEqual(jobs(3));
+});
+
+it('reports an unknown outcome if a change of a queue is recorded, but not completed in time', async () => {
+  await start();
+  jest.spyOn(QueueStore.prototype, 'complete').mockResolvedValue();
+  const error = queues()
+    .delete('q')
+    .catch((thrown: unknown) => thrown);
+  await test.idle();
+  await test.advance('60s');
+  expect(await error).toMatchObject({ code: 'QUEUE_UNAVAILABLE', next: 'unknown' });
+});
+
+it('reports an unknown outcome if storage fails after it has stored a dismissal', async () => {
+  await start();
+  await fail(jobs(1));
+  const append = test.storage.append.bind(test.storage);
+  jest.spyOn(test.storage, 'append').mockImplementation((...given) => {
+    jest.spyOn(test.storage, 'read').mockRejectedValue(new StorageError('UNAVAILABLE', 'storage is down'));
+    return append(...given);
+  });
+  await expect(done(queues().dismiss('q', 'all'))).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'unknown' });
+  jest.restoreAllMocks();
+  expect(await letters()).toEqual([]);
 });
