@@ -23,7 +23,7 @@ it('the barrier is repeated after SUBACK if a peer was unreachable', async () =>
   const publisher = await cluster.connect(a, { clientId: 'publisher' });
   const client = await cluster.connect(b, { clientId: 'reader' });
   let store = () => {};
-  a.storage.appreadsWaitFor = new Promise((resolve) => {
+  a.storage.appendsWaitFor = new Promise((resolve) => {
     store = resolve;
   });
   publisher.publish('state', 'on', { qos: 0, retain: true });
@@ -44,7 +44,7 @@ it('a replaced value that a lagging log dispatches after the barrier does not de
   const first = await cluster.connect(b, login);
   first.subscribe('home/#');
   await cluster.pass(10);
-  first.disconnect();
+  await cluster.during(first.disconnect());
   await cluster.pass(10);
   const release = hold(b, 'readsWaitFor');
   publisher.publish('home/door', 'open', { qos: 1, retain: true });
