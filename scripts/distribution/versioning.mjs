@@ -22,7 +22,8 @@ function manualPages(root) {
 export const pendingChangesets = (root) =>
   readdirSync(join(root, '.changeset')).filter((file) => file.endsWith('.md') && file !== 'README.md');
 
-const HEADINGS = ['Added', 'Changed', 'Fixed'];
+/** What decides whether to upgrade comes first. */
+const HEADINGS = ['Highlights', 'Security', 'Message loss', 'Added', 'Changed', 'Fixed'];
 
 /** Returns the lines of the pending changesets, grouped under their headings. Throws if a changeset has other text. */
 export function releaseNotes(root) {
@@ -31,14 +32,14 @@ export function releaseNotes(root) {
   for (const file of pendingChangesets(root).sort()) {
     const body = readFileSync(join(root, '.changeset', file), 'utf8').replace(/^\s*---[\s\S]*?\n---/, '');
     for (const line of body.split('\n').map((text) => text.trimEnd())) {
-      const [, heading, change] = /^- (\w+): +(.+)$/.exec(line) ?? [];
+      const [, heading, change] = /^- ([\w ]+): +(.+)$/.exec(line) ?? [];
       if (groups.has(heading)) groups.get(heading).push(`- ${change}\n`);
       else if (line !== '') invalid.push(`  .changeset/${file}: ${line}`);
     }
   }
   if (invalid.length > 0)
     throw new Error(
-      `Each change must be one line that begins with "- Added: ", "- Changed: " or "- Fixed: ". Rewrite these lines:\n${invalid.join('\n')}`,
+      `Each change must be one line of the form "- HEADING: text", with one of these headings: ${HEADINGS.join(', ')}. Rewrite these lines:\n${invalid.join('\n')}`,
     );
   return [...groups]
     .filter(([, lines]) => lines.length > 0)

@@ -67,7 +67,8 @@ it('changesets become the next version in every file that names it, and a sectio
   });
   expect(contents()).toEqual(before);
 
-  writeChangeset(copy, 'second', '- Added: A flag.\n- Fixed: A leak.');
+  const urgent = '- Message loss: A drop.\n- Security: A bypass.\n- Highlights: Speed.';
+  writeChangeset(copy, 'second', `- Added: A flag.\n- Fixed: A leak.\n${urgent}`);
   expect(runVersioning('applyChangesets', copy)).toMatchObject({ status: 0 });
 
   const mention = (of: string) =>
@@ -76,7 +77,8 @@ it('changesets become the next version in every file that names it, and a sectio
   expect(files.filter((file) => mention(next).test(read(file)))).toEqual(
     expect.arrayContaining(['package.json', 'apps/robust-server/package.json', 'docs/install.md']),
   );
-  const section = `## ${next}\n\n### Added\n\n- A flag.\n\n### Changed\n\n- A default.\n\n### Fixed\n\n- Cost $& more.\n- A leak.\n\n`;
+  const first = '### Highlights\n\n- Speed.\n\n### Security\n\n- A bypass.\n\n### Message loss\n\n- A drop.\n\n';
+  const section = `## ${next}\n\n${first}### Added\n\n- A flag.\n\n### Changed\n\n- A default.\n\n### Fixed\n\n- Cost $& more.\n- A leak.\n\n`;
   expect(read('CHANGELOG.md')).toBe(`# Changelog\n\n${section}${changelog.slice(changelog.indexOf('## '))}`);
   expect(readdirSync(join(copy, '.changeset'))).toEqual(['config.json']);
 });
