@@ -63,6 +63,45 @@ it.each([100, 20_000])('requests of %i ms grow from one to the configured concur
   expect(Math.max(...counts)).toBe(16);
 });
 
+it('a service that needs 12 s per request gets concurrent requests again after an outage', async () => {
+  let isDown = false;
+  await serve(async ({ ids }) => {
+    if (ids.length > 0) await (isDown ? never() : pause(two.clock, 12_000));
+    return {};
+  });
+  await publish(many(60));
+  await pass(20);
+  isDown = true;
+  await pass(25);
+  isDown = false;
+  await pass(130);
+  expect(two.bridge.stats.sent).toBe(60);
+});
+
+it('a service that leaves one request in 50 unanswered keeps its concurrency', async () => {
+  let requests = 0;
+  await serve(async ({ ids }) => {
+    if (ids.length > 0) await (++requests % 50 === 0 ? never() : pause(two.clock, 2000));
+    return {};
+  });
+  await publish(many(500));
+  await pass(76);
+  expect(two.bridge.stats.sent).toBeGreaterThan(430);
+});
+
+it.each([1, 100])('large messages that hang delay only their own topics, with batch = %i', async (batch) => {
+  const stored = await serve(async ({ bytes }) => (bytes > 50_000 ? never() : {}), batch);
+  await publish(['a', 'b', 'c'], 60_000);
+  await publish(['cLater']);
+  const alarms: string[] = [];
+  for (let round = 0; round < 30; round++) {
+    await pass(10);
+    alarms.push(`z${round}`);
+    await publish(alarms.slice(-1));
+    expect(stored()).toEqual(alarms);
+  }
+});
+
 it('a worker that needs most of the timeout gets every message', async () => {
   await serve(oneWorker(two.clock, () => 20_000));
   await publish(many(30));
@@ -87,6 +126,13 @@ it.each([[['a']], [['a', 'b', 'c']]])(
     expect(two.bridge.stats).toMatchObject({ refused: topics.length, sent: 46 * topics.length + 1 });
   },
 );
+
+it('small messages do not keep timing out behind large ones at a slow worker', async () => {
+  await serve(oneWorker(two.clock, () => 20_000));
+  for (const [n, id] of many(30).entries()) await publish([id], n % 2 === 0 ? 60_000 : 0);
+  await pass(750);
+  expect(two.bridge.stats).toMatchObject({ sent: 30, refused: 0 });
+});
 
 it('a target that stops responding is reported, gets one request at a time, and loses nothing', async () => {
   let isDown = false;

@@ -11,8 +11,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import type { Deferral, Deferrals } from '../contract/sink-interface.js';
-import { CongestionWindow, type Flight } from './congestion-window.js';
+import { CongestionWindow, type Flight, type Size } from './congestion-window.js';
 import { RequestPacer } from './request-pacer.js';
 
 export interface Queued {
@@ -45,6 +46,12 @@ const MESSAGE_OVERHEAD_BYTES = 256;
 const STALLED_AFTER = 3;
 
 type Stall<Item> = Pick<Retry<Item>, 'item' | 'deferral' | 'untilMs'>;
+
+/** The bytes that another request of each size may have. */
+type Room = Readonly<Record<Size, number>>;
+
+const isLarge = ({ bytes }: Queued): boolean => bytes > SMALL_TRANSFER_BYTES;
+const roomFor = (item: Queued, room: Room): number => (isLarge(item) ? room.large : room.small);
 
 const takesTurns = ({ deferral }: Retry<unknown>): boolean =>
   deferral.cause === 'timeout' && deferral.isBuffered !== true;
@@ -105,8 +112,9 @@ export class SendQueue<Item extends Queued> {
     if (this.#items.length === 0) return nextMs;
     if (this.isPaused(nowMs)) return this.#pacer.nextAtMs;
     const { overdueAtMs } = this.#window;
-    if (this.#window.room(nowMs) === 0) return overdueAtMs > nowMs ? overdueAtMs : nextMs;
-    for (const retry of this.#retries.values()) nextMs = Math.min(nextMs, this.#dueMs(retry));
+    const room = this.#room(nowMs);
+    if (room.large === 0 && overdueAtMs > nowMs) nextMs = overdueAtMs;
+    for (const retry of this.#retries.values()) nextMs = Math.min(nextMs, this.#dueMs(retry, room));
     return nextMs;
   }
 
@@ -145,7 +153,7 @@ export class SendQueue<Item extends Queued> {
     if (batch.length === 0) return batch;
     this.#remove(batch);
     const size = batch.reduce((sum, item) => sum + this.#sizeOf(item), 0);
-    this.#flights.set(batch, this.#window.start(batch.length, size, nowMs));
+    this.#flights.set(batch, this.#window.start(batch.length, size, batch.some(isLarge) ? 'large' : 'small', nowMs));
     this.#pacer.onStart(nowMs);
     for (const { lane, bytes } of batch) {
       this.#inFlight.add(lane);
@@ -238,50 +246,63 @@ export class SendQueue<Item extends Queued> {
     return this.#buffered.has(item) ? 0 : item.bytes + MESSAGE_OVERHEAD_BYTES;
   }
 
-  #dueMs(retry: Retry<Item>): number {
+  #room(nowMs: number): Room {
+    return { small: this.#window.room('small', nowMs), large: this.#window.room('large', nowMs) };
+  }
+
+  #dueMs(retry: Retry<Item>, room: Room): number {
+    if (roomFor(retry.item, room) === 0) return Number.POSITIVE_INFINITY;
     const isBlocked = this.#inFlight.has(retry.item.lane) || (this.#turn !== undefined && takesTurns(retry));
     return isBlocked ? Number.POSITIVE_INFINITY : Math.max(retry.untilMs, this.#noRetryBeforeMs);
   }
 
   #choose(nowMs: number): readonly Item[] {
-    const room = this.isPaused(nowMs) ? 0 : this.#window.room(nowMs);
-    if (room === 0) return [];
+    const room = this.#room(nowMs);
+    if (this.isPaused(nowMs) || room.small === 0) return [];
     // After a failure, the other lanes go first. Otherwise slow retries could occupy a small window for ever.
     // But a retry gets the request after the first pause, which may be the only one that a rate limit allows.
     const isFirstPause = this.#overload?.count === 1 && this.#overload.deferral.cause === 'throttled';
     const others = this.#consecutiveFailures > (isFirstPause ? 1 : 0) ? this.#fill(room, () => false) : [];
     if (others.length > 0) return others;
-    return this.#startTurn(nowMs) ?? this.#fill(room, (retry) => !takesTurns(retry) && nowMs >= this.#dueMs(retry));
+    return (
+      this.#startTurn(room, nowMs) ??
+      this.#fill(room, (retry) => !takesTurns(retry) && nowMs >= this.#dueMs(retry, room))
+    );
   }
 
   /** Returns the batch of the timed-out message that has been due for longest, if any. */
-  #startTurn(nowMs: number): readonly Item[] | undefined {
+  #startTurn(room: Room, nowMs: number): readonly Item[] | undefined {
     let next: Retry<Item> | undefined;
     for (const retry of this.#retries.values())
-      if (takesTurns(retry) && nowMs >= this.#dueMs(retry) && (!next || retry.untilMs < next.untilMs)) next = retry;
+      if (takesTurns(retry) && nowMs >= this.#dueMs(retry, room) && (!next || retry.untilMs < next.untilMs))
+        next = retry;
     const item = next && this.#items.find(({ lane }) => lane === next.item.lane);
     if (next === undefined || item === undefined) return undefined;
     this.#turn = this.#alone(item, next);
     return this.#turn;
   }
 
-  #fill(room: number, mayRetry: (retry: Retry<Item>) => boolean): Item[] {
+  #fill(room: Room, mayRetry: (retry: Retry<Item>) => boolean): Item[] {
     const batch: Item[] = [];
     let bytes = 0;
     let used = 0;
+    const waiting = new Set<string>();
     for (const item of this.#items) {
-      if (this.#inFlight.has(item.lane)) continue;
+      if (this.#inFlight.has(item.lane) || waiting.has(item.lane)) continue;
       const retry = this.#retries.get(item.lane);
       if (retry !== undefined) {
         if (!mayRetry(retry)) continue;
         const isAlone = retry.deferral.isSuspect === true && retry.attempts > 1;
         if (isAlone && batch.length > 0) continue;
         if (isAlone) return this.#alone(item, retry);
+      } else if (roomFor(item, room) === 0) {
+        waiting.add(item.lane);
+        continue;
       }
       const size = this.#sizeOf(item);
       // Waiting for the window would block the lane for ever, because it grows only after a success.
       const isNeeded = retry?.deferral.cause === 'inconclusive' && batch.length < 2 ** retry.attempts;
-      if (used > 0 && used + size > room && !isNeeded) break;
+      if (used > 0 && used + size > roomFor(item, room) && !isNeeded) break;
       used += size;
       bytes += item.bytes;
       if (batch.length > 0 && bytes > BATCH_BYTES_MAX) break;
