@@ -20,6 +20,8 @@ export class LimitedService {
   pings = 0;
   /** If false, an MQTT 5 service also turns off the keep alive. */
   answersPings = true;
+  hasSession = false;
+  #latest: Duplex | undefined;
 
   constructor(refuses: LimitedService['refuses']) {
     this.refuses = refuses;
@@ -29,8 +31,15 @@ export class LimitedService {
     return this.accepted.flatMap(({ kind, topic }) => (kind === 'publish' ? topic : []));
   }
 
+  /** Sends a short message with MQTT 3.1.1, at QoS 0. */
+  sendRetained(topic: string, payload: string): void {
+    const body = Buffer.from(topic + payload);
+    this.#latest?.write(Buffer.from([0x31, 2 + body.length, 0, topic.length, ...body]));
+  }
+
   readonly dial = async (): Promise<Duplex> => {
     const [here, there] = duplexPair();
+    this.#latest = here;
     here.on('data', (chunk: Buffer) => {
       // The bridge sends only short packets in these tests.
       for (let at = 0; at < chunk.length && !here.writableEnded; at += 2 + chunk.readUInt8(at + 1))
@@ -62,7 +71,7 @@ export class LimitedService {
   #connect(stream: Duplex, packet: Buffer): void {
     const flags = packet.readUInt8(9);
     const will = { qos: (flags >> 3) & 3, retain: (flags & 0x20) !== 0 };
-    const connack = [0x20, 2, 0, 0];
+    const connack = [0x20, 2, Number(this.hasSession), 0];
     if (this.version === 5) {
       const code = will.qos > 0 ? ReasonCode.qosNotSupported : will.retain ? ReasonCode.retainNotSupported : 0;
       const noKeepAlive = this.answersPings ? [] : [0x13, 0, 0];

@@ -74,6 +74,35 @@ it.each([
   expect([statesAt(two.edge), statesAt(two.cloud)]).toEqual([expected, expected]);
 });
 
+it.each([false, true])('MQTT 3.1.1 discards its own fetched values, with clean_session = %s', async (clean_session) => {
+  await using two = await TwoBrokers.start();
+  let subscribes = 0;
+  const service = new LimitedService(({ kind }) => {
+    if (kind === 'subscribe') subscribes++;
+    return false;
+  });
+  const settings = { ...BOTH, protocol_version: '3.1.1', clean_session } as const;
+  for (const topic of ['s/here', 's/there', 's/gone']) await retain(two.edge, topic, 'ON');
+  await two.startBridge(settings, { dial: service.dial });
+  await two.advance(10_000);
+  await two.bridge.close();
+  service.hasSession = !clean_session;
+  await two.startBridge(settings, { dial: service.dial });
+  for (let step = 0; step < 50 && subscribes < 2; step++) await two.advance(100);
+  await retain(two.edge, 's/here', 'OFF', 1);
+  await two.idle();
+  service.sendRetained('s/here', 'ON');
+  service.sendRetained('s/there', 'remote');
+  await two.idle();
+  expect(statesAt(two.edge)).toEqual(['OFF', 'remote', 'ON']);
+  // Neither a second message nor one after the fetch is an echo.
+  service.sendRetained('s/here', 'ON');
+  await two.advance(5_000);
+  service.sendRetained('s/gone', 'ON');
+  await two.idle();
+  expect(two.bridge.stats).toMatchObject({ looped: 1, received: 3 });
+});
+
 it.each(['retry', 'restart'])('rejected topics are reported, block no others, and are sent after a %s', async (how) => {
   await using two = await TwoBrokers.start();
   const service = new LimitedService(({ topic }) => topic.includes(' '));

@@ -208,7 +208,8 @@ export class MqttSession {
       const fetchRemote = isCleanSession && this.#twoWay.length > 0 ? () => subscriptions.refresh() : undefined;
       await this.#sync.catchUp(relay, connack, fetchRemote);
       this.#sync.follow(relay).catch((error: unknown) => this.close(errorMessage(error)));
-      if (fetchRemote !== undefined) return await subscriptions.endRemoved();
+      if (fetchRemote === undefined) await this.#sync.fetch(() => subscriptions.refresh());
+      return await subscriptions.endRemoved();
     }
     await subscriptions.refresh();
     await subscriptions.endRemoved();
@@ -266,7 +267,9 @@ export class MqttSession {
 
   #receive(relay: MessageRelay, packet: PublishPacket): void {
     if (packet.retain) this.#sync?.record(packet, 'in');
-    relay.receive(packet, { isBacklog: this.#subscriptions?.isBacklog(packet) === true });
+    const topicName = packet.retain ? this.#options.in.find(packet.topicName)?.topic : undefined;
+    const isEcho = topicName !== undefined && this.#sync?.isEcho({ topicName, payload: packet.payload }) === true;
+    relay.receive(packet, { isBacklog: this.#subscriptions?.isBacklog(packet) === true, isEcho });
   }
 
   #add(connection: ClientConnection): void {

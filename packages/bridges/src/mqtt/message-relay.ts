@@ -526,7 +526,10 @@ export class MessageRelay {
    * Handles a message from the remote broker. `isBacklog` means that the remote broker queued it for a filter that is
    * no longer configured.
    */
-  receive(packet: PublishPacket, { isBacklog }: { readonly isBacklog: boolean }): void {
+  receive(
+    packet: PublishPacket,
+    { isBacklog, isEcho }: { readonly isBacklog: boolean; readonly isEcho: boolean },
+  ): void {
     const routed = this.#options.in.find(packet.topicName);
     const { pathId, name, unforwardedTopic } = this.#options;
     const { stats } = this.#deps;
@@ -545,7 +548,7 @@ export class MessageRelay {
       else if (this.#options.in.hasInvalidDestination(packet.topicName)) reject(INVALID_DESTINATION);
       else acknowledge();
     } else if (routed.topic === unforwardedTopic) acknowledge();
-    else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
+    else if (isEcho || (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark)))) {
       stats.looped++;
       acknowledge();
     } else {

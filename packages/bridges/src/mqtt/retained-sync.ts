@@ -5,13 +5,12 @@
 //     sends everything.
 //   - A clean session does not show whether the remote broker has lost its state. If topics are routed both ways, the
 //     sync sends the changes, fetches the remote values, and then sends the local ones that these have not replaced.
-//   - MQTT 3.1.1 returns the bridge's own values, which then look like remote ones. So a remote broker that has lost its
+//   - MQTT 3.1.1 can return the bridge's own values, which then look like remote ones. So a remote broker that has lost its
 //     state also gets the values that came from it, unless it has sent them on this connection.
 //   - The sync runs after the backlog, because the backlog may contain older retained values. It skips values that the
 //     backlog has already delivered.
 //   - A PINGRESP confirms that the remote broker has read everything sent before the PINGREQ.
 
-import { hash } from 'node:crypto';
 import type { BridgeSessions, PublishPacket, RetainedState } from '@robustmq/mqtt-broker/client';
 import { type Clock, rebased } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
@@ -19,6 +18,7 @@ import type { ClientConnection } from '../client/client-connection.js';
 import type { QueueRecords, RetainedRecord } from '../contract/queue-metadata-records.js';
 import { clientIdOf } from '../queue/local-session.js';
 import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
+import { digestOf, OwnValues } from './own-values.js';
 import type { QoS0Budget } from './qos0-budget.js';
 import { BATCH_SIZES, type RetainedAttempts } from './retained-attempts.js';
 
@@ -67,8 +67,6 @@ const DROPPED_MS = 5000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 const LOGGED_TOPICS_MAX = 3;
 
-const digestOf = ({ payload }: Pick<PublishPacket, 'payload'>): string => hash('sha1', payload, 'base64');
-
 /** A record without filters means that the remote broker lost its state. Such a record overrides the stored one. */
 const isNewer = (stored: RetainedRecord | undefined, { syncedMs, filters }: RetainedRecord): boolean =>
   filters.length > 0 && stored !== undefined && stored.syncedMs > syncedMs;
@@ -79,6 +77,7 @@ export class RetainedSync {
   readonly #deps: RetainedSyncDeps;
   /** For each topic, a digest of the last retained payload in the backlog. Undefined once the sync is complete. */
   #sent: Map<string, string> | undefined = new Map();
+  readonly #own = new OwnValues();
   #hasRelayed = false;
   #received = 0;
   #isRestoring = false;
@@ -123,7 +122,33 @@ export class RetainedSync {
     }
   }
 
+  /** Must be called for each inbound retained message, with its local topic. Returns whether to discard it. */
+  isEcho(value: Pick<PublishPacket, 'topicName' | 'payload'>): boolean {
+    if (!this.#own.onReceived(value)) return false;
+    if (!this.#sent?.has(value.topicName)) this.#onSent(value); // the remote broker has it
+    return true;
+  }
+
+  /** Runs `subscribe`, and resolves when the bridge's own values have stopped returning. */
+  async fetch(subscribe: () => Promise<void>): Promise<void> {
+    this.#own.onFetch();
+    await subscribe();
+    if (this.#own.size > 0) await this.#fetched(() => this.#own.size);
+    this.#own.close();
+  }
+
+  async #readOwn(): Promise<void> {
+    const { clock, sessions, mayRestore } = this.#deps;
+    if (mayRestore === undefined) return;
+    this.#own.open(mayRestore);
+    for (const filter of this.#filters)
+      for (const state of sessions.retainedSince(filter, 0))
+        if (state === undefined) await nextTurn(clock);
+        else if (state.publisherId !== clientIdOf(this.#name)) this.#own.onLocal(state);
+  }
+
   #onSent(packet: Pick<PublishPacket, 'topicName' | 'payload'>): void {
+    this.#own.onLocal(packet);
     if (this.#sent !== undefined && this.#sent.size < SENT_MAX) this.#sent.set(packet.topicName, digestOf(packet));
   }
 
@@ -135,6 +160,7 @@ export class RetainedSync {
   ): Promise<void> {
     const { clock, records, history, signal } = this.#deps;
     if (!sessionPresent && fetchRemote === undefined) history.record = NOTHING_SYNCED;
+    else await this.#readOwn();
     if (!sessionPresent) history.attempts.onSessionLost();
     await this.#backlogSent();
     if (signal.aborted) return;
@@ -148,7 +174,7 @@ export class RetainedSync {
     await this.#sendConfirmed(sink, known);
     if (fetchRemote !== undefined && !signal.aborted) {
       history.record = synced;
-      await fetchRemote();
+      await this.fetch(fetchRemote);
       await this.#fetched();
       if (!signal.aborted) await this.#sendConfirmed(sink, undefined);
     }
@@ -277,11 +303,11 @@ export class RetainedSync {
     while (!signal.aborted && !condition()) await pause(clock, BACKPRESSURE_POLL_MS, signal);
   }
 
-  async #fetched(): Promise<void> {
+  async #fetched(progress = (): number => this.#received): Promise<void> {
     const { clock, signal } = this.#deps;
     const endMs = clock.now() + FETCH_MS_MAX;
-    for (let before = -1; before !== this.#received && clock.now() < endMs; ) {
-      before = this.#received;
+    for (let before = -1; before !== progress() && clock.now() < endMs; ) {
+      before = progress();
       await pause(clock, POLL_MS, signal);
       await this.#confirmed();
     }

@@ -1,0 +1,56 @@
+// Recognizes the bridge's own retained values, which an MQTT 3.1.1 SUBSCRIBE returns. One would overwrite a local change
+// that it crosses on the link, and the two brokers would then disagree.
+//
+// Only the payload identifies such a value. So just the first message of a topic can count as one, and only during the
+// fetch. If that was an equal message of another publisher, the fetched value follows it.
+
+import { hash } from 'node:crypto';
+import type { PublishPacket } from '@robustmq/mqtt-broker/client';
+
+type Value = Pick<PublishPacket, 'topicName' | 'payload'>;
+
+/** Further values are not recognized. */
+const TRACKED_MAX = { topics: 100_000, perTopic: 8 } as const;
+
+export const digestOf = ({ payload }: Value): string => hash('sha1', payload, 'base64');
+
+export class OwnValues {
+  /** By local topic, the values that the remote broker may have when it reads the SUBSCRIBE. */
+  readonly #digests = new Map<string, string[]>();
+  /** Set from open() until the fetch begins. */
+  #isTwoWay: ((topicName: string) => boolean) | undefined;
+
+  /** The number of topics whose value may still return. */
+  get size(): number {
+    return this.#digests.size;
+  }
+
+  open(isTwoWay: (topicName: string) => boolean): void {
+    this.#isTwoWay = isTwoWay;
+  }
+
+  onLocal(value: Value): void {
+    const { topicName, payload } = value;
+    if (this.#isTwoWay?.(topicName)) {
+      this.#digests.delete(topicName);
+      if (payload.length > 0 && this.size < TRACKED_MAX.topics) this.#digests.set(topicName, []);
+    }
+    const digests = this.#digests.get(topicName);
+    if (digests !== undefined && digests.length < TRACKED_MAX.perTopic) digests.push(digestOf(value));
+  }
+
+  onFetch(): void {
+    this.#isTwoWay = undefined;
+  }
+
+  /** Returns whether the value is the bridge's own. */
+  onReceived(value: Value): boolean {
+    const digests = this.#digests.get(value.topicName);
+    this.#digests.delete(value.topicName);
+    return this.#isTwoWay === undefined && digests?.includes(digestOf(value)) === true;
+  }
+
+  close(): void {
+    this.#digests.clear();
+  }
+}
