@@ -224,8 +224,14 @@ export class S3Bucket {
     this.#client.destroy();
   }
 
-  /** Maps an SDK error. A rejected request had no effect, but a write without a clear response may have succeeded. */
+  /** Maps an SDK error. It describes only the last attempt, so an earlier attempt of a write may have succeeded. */
   #failed(error: unknown, kind: 'read' | 'write'): StorageError {
+    const failure = this.#attemptFailed(error, kind);
+    return kind === 'write' && Object(error).$metadata?.attempts > 1 ? withUnknownOutcome(failure) : failure;
+  }
+
+  /** A rejected request had no effect, but a write without a clear response may have succeeded. */
+  #attemptFailed(error: unknown, kind: 'read' | 'write'): StorageError {
     const status = statusOf(error);
     const name = error instanceof Error ? error.name : 'Error';
     const message = errorMessage(error) === NO_MESSAGE ? '' : `: ${errorMessage(error)}`;
@@ -241,9 +247,7 @@ export class S3Bucket {
     const isRefusal = status !== undefined && status >= 400 && status < 500;
     const isUnsent = name === 'CredentialsProviderError' || NEVER_SENT.test(text);
     const code = kind === 'read' || isRefusal || isUnsent ? 'UNAVAILABLE' : 'UNKNOWN_OUTCOME';
-    const failure = new StorageError(code, text, { cause: error });
-    // The SDK reports only the last of its attempts.
-    return kind !== 'read' && Object(error).$metadata?.attempts > 1 ? withUnknownOutcome(failure) : failure;
+    return new StorageError(code, text, { cause: error });
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { StorageError } from '@robustmq/storage-adapter';
 import { S3ObjectStore } from '@robustmq/storage-adapter/external';
 import type { Node } from '../../node/node.js';
@@ -49,7 +50,7 @@ async function probe(objects: S3ObjectStore, { clock, log }: Node): Promise<void
   try {
     await Promise.race([objects.probe(), timeout]);
   } catch (error) {
-    if (!(error instanceof StorageError) || error.next === 'never') throw error;
+    if (!(error instanceof StorageError) || lastFailureOf(error).next === 'never') throw error;
     log.warn({ part: 'journal' }, `segments stay on this disk until the object store responds: ${errorMessage(error)}`);
   } finally {
     stopWaiting();
