@@ -85,11 +85,29 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
     await api().work('billing', 'orders/#', (_, { idempotencyKey }) => {
       if (keys.push(idempotencyKey) < 3) throw new Error('declined');
     });
-    await publish({ ...job('a', '$delayed/1/orders/1'), properties: { userProperties: [['idempotency-key', 'old']] } });
+    await publish({
+      ...job('a', '$delayed/1/orders/1'),
+      properties: { userProperties: [['robustmq-idempotency-key', 'old']] },
+    });
     for (let i = 0; i < 4; i++) await test.advance('1s');
     expect(await test.broker.queues.retry('billing', 'all')).toMatchObject({ count: 1 });
     await test.advance('1s');
     expect(keys).toEqual(['a', 'a', 'a']);
+  });
+
+  it('does not pass a key on to the jobs that copy its properties', async () => {
+    const properties = { userProperties: [['idempotency-key', 'of the application']] } as const;
+    const children: unknown[] = [];
+    await api().work('billing', 'orders/#', async (message, { idempotencyKey, jobId }) => {
+      if (message.topicName === 'orders/item') children.push([idempotencyKey === jobId, message.properties]);
+      else await api().publish({ ...message, topicName: 'orders/item' });
+    });
+    await publish({ ...job('a'), properties }, job('b'));
+    await test.advance('1s');
+    expect(children).toEqual([
+      [true, properties],
+      [true, undefined],
+    ]);
   });
 
   it('uses the job id without a key, and refuses an invalid key', async () => {

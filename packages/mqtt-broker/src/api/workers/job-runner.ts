@@ -7,7 +7,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { MqttError } from '../../protocol/errors.js';
-import { idempotencyKeyOf } from '../../protocol/idempotency-key.js';
+import { idempotencyKeyOf, withoutIdempotencyKey } from '../../protocol/idempotency-key.js';
 import { handlerRejection, type Rejection } from '../../sessions/delivery/delivery-interfaces.js';
 import { isPermanent } from './permanent-job-error.js';
 import type { WorkContext, WorkHandler, WorkMessage } from './worker-types.js';
@@ -130,8 +130,11 @@ export class JobRunner {
     if (job.timeoutMs > 0)
       run.timer = clock.setTimer(job.timeoutMs, () => clock.setImmediate(() => this.#timeOut(run)));
     try {
-      const idempotencyKey = idempotencyKeyOf(job.message.properties) ?? job.id;
-      await handler(job.message, { jobId: job.id, idempotencyKey, attempt: job.attempt, signal: controller.signal });
+      const { id: jobId, message, attempt } = job;
+      const key = idempotencyKeyOf(message.properties);
+      // New jobs that copy these properties must not inherit the key, or they would count as repeats of each other.
+      const given = key === undefined ? message : { ...message, properties: withoutIdempotencyKey(message.properties) };
+      await handler(given, { jobId, idempotencyKey: key ?? jobId, attempt, signal: controller.signal });
     } catch (error) {
       this.#fail(run, error);
     }
