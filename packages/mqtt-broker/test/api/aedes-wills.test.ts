@@ -73,6 +73,7 @@ describe.each([
     ['keeps the payload of CONNECT', stamp, allow, ['door stamped']],
     ['takes a later topic if only its payload was changed', stamp, prefix, ['north/door off']],
     ['is withheld by a denial', prefix, deny, []],
+    ['keeps the asynchronous verdict of CONNECT', later(prefix), later(deny), ['north/door off']],
     ['is withheld by an exception', prefix, fail, []],
     ['that is allowed only when due takes that change', deny, prefix, ['north/door off']],
     ['that was denied waits for an asynchronous permission', deny, later(prefix), ['north/door off']],
