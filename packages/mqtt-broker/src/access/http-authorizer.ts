@@ -60,6 +60,7 @@ interface Requester extends ClientIdentity {
   readonly isLeaving?: boolean;
   readonly keepAliveSeconds?: number;
   readonly requestedSessionExpiry?: number;
+  readonly beginsSession?: boolean;
 }
 
 interface Question {
@@ -249,10 +250,12 @@ const actionOf = (kind: RequestKind): 'publish' | 'subscribe' => (kind === 'publ
 
 /** Returns how long a request may wait for its turn, given the present state of its connection. */
 function waitMsMaxOf({ client, kind, qos }: Question, standardMs: number): number {
-  const { hasEnded, isLeaving, keepAliveSeconds, requestedSessionExpiry } = client;
+  const { hasEnded, isLeaving, keepAliveSeconds, requestedSessionExpiry, beginsSession } = client;
   if (hasEnded) return 0;
   if (kind === 'recheck' || keepAliveSeconds === undefined) return standardMs;
-  if (kind === 'publish') {
+  // Closing the connection would drop a SUBSCRIBE behind the message, which few clients repeat in a resumed session.
+  const mayPrecedeSubscribe = beginsSession && qos > 0 && !isLeaving;
+  if (kind === 'publish' && !mayPrecedeSubscribe) {
     // Nobody resends QoS 0, and an unread DISCONNECT hides the close. But a client that stays needs its pings answered.
     const openMs = qos === 0 ? Math.min(LAST_MESSAGE_WAIT_MS_MAX, keepAliveSeconds * 500) : 0;
     return Math.max(standardMs, isLeaving ? LAST_MESSAGE_WAIT_MS_MAX : openMs);

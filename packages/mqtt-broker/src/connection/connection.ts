@@ -135,6 +135,8 @@ export class Connection
   /** Whether the client has asked to be told that its unanswered messages were not stored. */
   declare resendsUnstored?: true;
   declare bridgeSinceMs?: number;
+  /** Whether this connection has created a session that its client will resume. */
+  declare beginsSession?: true;
   /** Set while a planned disconnect waits for storage, and once nothing is left to answer. */
   #answers: Timer | 'complete' | undefined;
 
@@ -644,6 +646,7 @@ export class Connection
   onConnackSent(sessionPresent: boolean, { keepAliveSeconds }: NegotiatedConnack): void {
     this.#deps.counters.connectAccepted++;
     this.#deps.connectionLog.connected(this, { sessionPresent });
+    if (!sessionPresent && !this.cleanStart && this.requestedSessionExpiry > 0) this.beginsSession = true;
     this.#setKeepAlive(keepAliveSeconds);
     this.writeBuffer.paceFor(keepAliveSeconds);
     const probeSeconds = keepAliveSeconds === 0 ? this.#deps.limits.idleProbeSeconds : 0;

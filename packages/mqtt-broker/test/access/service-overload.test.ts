@@ -205,6 +205,21 @@ describe('A busy HTTP authorizer', () => {
     }
   });
 
+  it.each([
+    ['a new persistent session', DURABLE, 0, ['puback']],
+    ['a resumed session', DURABLE, 1, []],
+    ['a clean session', { version: 4 } as const, 0, []],
+  ])('extends a message’s wait only in a new persistent session: %s', async (_, fields, earlier, answers) => {
+    await using broker = await start();
+    if (earlier > 0) await broker.connect(fields);
+    await broker.occupy(1);
+    for (const other of await broker.connectAll(8)) other.publish({ topicName: 't', qos: 1 });
+    const client = await broker.connect({ ...fields, keepAlive: 60 });
+    client.publish({ topicName: 'online', qos: 1 });
+    await broker.wait(10);
+    expect([client.isOpen, client.take().map(({ type }) => type)]).toEqual([answers.length > 0, answers]);
+  });
+
   it('is asked again about a filter after one timeout', async () => {
     await using broker = await start();
     broker.service.hangs = true;
