@@ -81,6 +81,22 @@ it('adds a claim to a running login, and holds back only the quota that uses it'
   expect([await readable(), Object.keys(server.node.config.quotas)]).toEqual([['acme/in', 'new'], ['users']]);
 });
 
+it('counts a delayed message that lacks an added claim only if a change revokes it', async () => {
+  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all acme/#') });
+  const device = server.open();
+  await device.connect(services.login('ann', { tenant: 'acme' }));
+  device.publish({ topicName: '$delayed/3600/acme/late', qos: 1 });
+  await device.receive('puback');
+  const file = (...first: string[]) => ({
+    ...services.jwt,
+    'mqtt.auth.jwt.claims': ['tenant'],
+    ...rules(...first, `allow all \${claim.tenant}/#`),
+  });
+  await server.apply(file());
+  expect(await server.apply(file('allow all new'), '')).toEqual(result(0));
+  expect(await server.apply(file('deny all user=ann #'), '--dry-run')).toEqual(result(0, /delete 1 delayed message/));
+});
+
 it('grants nothing new to anonymous clients that the new file refuses', async () => {
   await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
   await server.apply({ ...services.jwt, 'mqtt.auth.anonymous': 'nowhere', ...rules('allow all #') });
@@ -157,7 +173,7 @@ it('judges by the sent name before the first password login, except for the cons
     ...rules('deny all user=guest #', 'allow all to/all', `allow all +/\${username}`),
   };
   expect(await server.apply(file, '')).toEqual(result(0, /guest would no longer be allowed to read to.all/));
-  expect(await server.run('reload')).toEqual(result(0, /names are not verified until the restart/));
+  expect(await server.run('reload')).toEqual(result(0, /unless users are stored, names are not verified/));
   expect(await server.readable(['to/ann', 'to/bob', 'new/ann'], { username: 'ann' })).toEqual(['to/ann']);
   await expect(server.readable(['$share/jobs/to/ann'], { username: 'ann' })).rejects.toThrow();
 });

@@ -35,6 +35,8 @@ export class ProvisionalDenials {
   #earlierLogins = new WeakSet<ClientIdentity>();
   /** The claims that a previewed change adds. Every login is older. */
   #previewedClaims: readonly string[] = [];
+  /** The added claims that no rule of a previewed change uses. */
+  #untouchedClaims: readonly string[] = [];
   /** The last client that the present settings have kept out. */
   #keptOut: { readonly settings: string | undefined; clientId?: string } = { settings: undefined };
 
@@ -60,10 +62,14 @@ export class ProvisionalDenials {
     for (const client of connected) this.#earlierLogins.add(client);
   }
 
-  /** Only the claims of the `changed` rules count, or a preview would hide every later revocation of an earlier login. */
+  /**
+   * For a client, only the claims of the `changed` rules count, or a preview would hide every later revocation of an
+   * earlier login. A delayed message gets no new login, so all count for it.
+   */
   previewAfter(current: ProvisionalDenials, changed: readonly AclRule[], addedClaims: readonly string[]): void {
     const used = changed.flatMap(claimsIn);
-    this.#addedClaims = current.#addedClaims.filter((name) => used.includes(name));
+    this.#addedClaims = current.#addedClaims;
+    this.#untouchedClaims = current.#addedClaims.filter((name) => !used.includes(name));
     this.#earlierLogins = current.#earlierLogins;
     this.#previewedClaims = addedClaims;
   }
@@ -189,7 +195,8 @@ export class ProvisionalDenials {
 
   #lacksClaim(client: ClientIdentity, action: 'publish' | 'subscribe', topic: string): boolean {
     const added = client.peer === OFFLINE_CLIENT.peer || this.#earlierLogins.has(client) ? this.#addedClaims : [];
-    const lacked = [...added, ...this.#previewedClaims].filter(
+    const counted = added.filter((name) => client.due || !this.#untouchedClaims.includes(name));
+    const lacked = [...counted, ...this.#previewedClaims].filter(
       (name) => plainNamesOf(client).claims?.[name] === undefined,
     );
     // A dead letter also depends on the rules for its original topic.

@@ -57,7 +57,7 @@ export function describeInterimRules({ interimRules: interim, mqtt: { acl } }: C
       : `the denials of the new access rules apply at once, but their grants${limited} await the restart`,
     unconfirmedDefault !== undefined && 'the previous mqtt.acl.default opens no further topic until the confirmation',
     sentNamesOn.length > 0 &&
-      'names are not verified until the restart: the new rules judge a client without a verified name by the name that it sends. One that sends none is disconnected if its persistent session needs a name',
+      'unless users are stored, names are not verified until the restart: the new rules judge a client without a verified name by the name that it sends. One that sends none is disconnected if its persistent session needs a name',
     (waitsAgain || doubts.length > 0) &&
       `${who} that loses a permission which the restart may give back is disconnected until then, and keeps its session`,
   ].filter((part) => part !== false);
