@@ -84,11 +84,12 @@ type RuleList = Required<Pick<AclOptions, 'rules' | 'default'>>;
  * @internal What the settings that await a restart may change about a verdict:
  *   - `names`: any client may get another name, other claims or another login.
  *   - `anonymous`: an anonymous client may get a name.
+ *   - `tlsNames`, `tlsAnonymous`: the same, but only for a client that uses TLS.
  *   - `sentNames`: an anonymous client may get the name that it has sent.
  *   - `loginRules`: a login may bring other rules.
  *   - `parts`: a subscription may be granted although it is only partly readable.
  */
-export type PendingInput = 'names' | 'anonymous' | 'sentNames' | 'loginRules' | 'parts';
+export type PendingInput = 'names' | 'anonymous' | 'tlsNames' | 'tlsAnonymous' | 'sentNames' | 'loginRules' | 'parts';
 
 /**
  * @internal The last rules that applied in full. Until a restart or a confirmation, they must also allow a request. An

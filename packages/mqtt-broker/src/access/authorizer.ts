@@ -20,6 +20,8 @@ export interface ClientIdentity {
   readonly loginPermissions?: string | undefined;
   /** @internal Whether the connection is over. A socket may close earlier, while its packets are still processed. */
   readonly hasEnded?: boolean;
+  /** @internal Whether the client is known to be connected without TLS. */
+  readonly isPlaintext?: boolean;
   readonly peer: PeerAddress;
   /** 3 is MQTT 3.1, 4 is 3.1.1, 5 is 5.0. */
   readonly version: 3 | 4 | 5;

@@ -160,6 +160,8 @@ export class ProvisionalDenials {
 
   /** Whether the restart may give the client another identity than the one by which the new rules judge it. */
   #mayGetOtherLogin(client: ClientIdentity): boolean {
+    const byTls = this.#isPending('tlsNames') || (this.#isPending('tlsAnonymous') && client.username === undefined);
+    if (byTls && !client.isPlaintext) return true;
     if (client.username !== undefined || this.#isPending('names')) return this.#isPending('names');
     // A session does not store the name that its client has sent.
     const mayHaveName =

@@ -195,6 +195,10 @@ export class Connection
     return this.#peer ?? this.#transport.peer;
   }
 
+  get isPlaintext(): boolean {
+    return this.#transport.kind === 'tcp' || this.#transport.kind === 'ws';
+  }
+
   get receiveMaximumOfServer(): number {
     return this.#deps.limits.receiveMaximum;
   }

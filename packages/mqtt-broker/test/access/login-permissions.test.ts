@@ -344,6 +344,21 @@ it.each([
   expect([await received(test, device), test.broker.accessProblems]).toEqual([[], []]);
 });
 
+it.each([
+  ['tlsNames', 'tcp', 'puback'],
+  ['tlsNames', 'wss', 'disconnect'],
+  ['tlsAnonymous', 'ws', 'puback'],
+  ['tlsAnonymous', 'tls', 'disconnect'],
+] as const)('while %s is pending, a revoked publisher on %s gets a %s', async (input, kind, type) => {
+  await using test = await startWithOffice();
+  await test.broker.reconfigure({ ...beforeRestart(), previousRules: { ...PREVIOUS, pending: [input] } });
+  const device = await test.connect();
+  Object.assign(device.link.transport, { kind });
+  device.publish({ topicName: 'a/x', qos: 1 });
+  await test.advance(100);
+  expect(device.take()).toMatchObject([{ type }]);
+});
+
 it('a wide subscription is kept for a part that only another name may read', async () => {
   await using test = await startWithOffice();
   await test.office.subscribe('#');

@@ -351,7 +351,15 @@ interface PreviousRules extends RuleList {
   readonly users: readonly string[] | 'all';
   readonly unconfirmedDefault?: RuleList['default'] | undefined;
   readonly sentNamesOn: readonly string[];
-  readonly pending: readonly ('names' | 'anonymous' | 'sentNames' | 'loginRules' | 'parts')[];
+  readonly pending: readonly (
+    | 'names'
+    | 'anonymous'
+    | 'tlsNames'
+    | 'tlsAnonymous'
+    | 'sentNames'
+    | 'loginRules'
+    | 'parts'
+  )[];
   readonly lacksLoginRules?: boolean;
   readonly granted: readonly (RuleList & { readonly except: readonly string[] })[];
 }

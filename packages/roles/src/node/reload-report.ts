@@ -50,7 +50,10 @@ export function describeInterimRules({ interimRules: interim, mqtt: { acl } }: C
   const limited = users === 'all' ? '' : ` for ${users.map((name) => name || 'anonymous clients').join(', ')}`;
   const doubts = pending.filter((input) => input !== 'sentNames');
   const waitsAgain = granted.length > (users === 'all' ? 0 : 1);
-  const who = waitsAgain || doubts.some((input) => input !== 'anonymous') ? 'a client' : 'an anonymous client';
+  const who =
+    waitsAgain || doubts.some((input) => input !== 'anonymous' && input !== 'tlsAnonymous')
+      ? 'a client'
+      : 'an anonymous client';
   return [
     equals(acl) || users.length === 0
       ? 'the new access rules apply at once'

@@ -111,7 +111,8 @@ function inputsOf(key: string, before: Config, after: Config): PendingInput[] {
   if (key === 'mqtt.acl.subscriptions') return after.mqtt.acl.subscriptions === 'part' ? ['parts'] : [];
   if (/\.(protocol|client_certificate|ca|psk_file|proxy_\w+|trusted_proxies)$/.test(key)) {
     if (!inEither(namesByCertificate) && !inEither(asksOthers)) return [];
-    return [key.endsWith('.ca') ? 'anonymous' : 'names'];
+    if (key.endsWith('.ca')) return ['tlsAnonymous'];
+    return [/\.(client_certificate|psk_file)$/.test(key) ? 'tlsNames' : 'names'];
   }
   if (!/\.auth\.(?!anonymous|client_ids)|^mqtt\.plugins$/.test(key)) return [];
   if (/\.acl_(claim|field)$/.test(key)) return ['loginRules'];
