@@ -76,6 +76,8 @@ export interface Access extends AuthMethods {
   readonly claims?: readonly string[];
   /** @internal Returns those of the claims that their running login does not supply yet. */
   newClaims?(claims: LoginClaims): string[];
+  /** @internal Whether a login on this listener would check the password of this user. */
+  hasUser?(username: string, listener: string | undefined): boolean;
   /** @internal Applies to later logins. */
   setClaims?(claims: LoginClaims): void;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
@@ -196,10 +198,15 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       opened: new Map(),
     };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
+    const byListener = await openListenerMethods(opening);
     return {
       authenticators,
       enhanced,
-      byListener: await openListenerMethods(opening),
+      byListener,
+      hasUser: (username, listener = '') =>
+        (byListener.get(listener)?.authenticators ?? authenticators).some(
+          (one) => one instanceof PasswordAuthenticator && one.hasUser(username),
+        ),
       files,
       revocations,
       backpressure,

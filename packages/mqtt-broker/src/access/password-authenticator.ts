@@ -57,6 +57,11 @@ export class PasswordAuthenticator implements Authenticator {
     return this.#sources.some(({ hasHadUsers }) => hasHadUsers === true);
   }
 
+  /** @internal */
+  hasUser(username: string): boolean {
+    return this.#sources.some((source) => source.hashOf(username) !== undefined);
+  }
+
   authenticate({ username, password, isAbandoned }: Credentials): Authentication | Promise<Authentication> {
     return !username || this.hasNoUsers ? { kind: 'unknown' } : this.#check(username, password, isAbandoned);
   }

@@ -25,7 +25,7 @@ import {
 import { clientKind } from './client-kinds.js';
 import type { HttpAuthorizer } from './http-authorizer.js';
 import { PeerAccess } from './peer-access.js';
-import { ProvisionalDenials } from './provisional-denials.js';
+import { type HasUser, ProvisionalDenials } from './provisional-denials.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
 type Login = Pick<ClientIdentity, 'clientId' | 'username' | 'loginPermissions'>;
@@ -106,13 +106,17 @@ export class PolicyPermissions implements CurrentPermissions {
   constructor(
     acl: Acl,
     application: Authorizer | undefined,
-    deps?: AsyncCheckDeps & { readonly reserved?: Authorizer; readonly wills?: DueWillCheck | undefined },
+    deps?: AsyncCheckDeps & {
+      readonly reserved?: Authorizer;
+      readonly wills?: DueWillCheck | undefined;
+      readonly hasUser?: HasUser | undefined;
+    },
   ) {
     const ruled = both(deps?.reserved ?? reservedTopicsAuthorizer, acl);
     this.#acl = acl;
     this.wills = deps?.wills;
     this.peers = new PeerAccess(acl);
-    this.provisional = new ProvisionalDenials(acl);
+    this.provisional = new ProvisionalDenials(acl, deps?.hasUser);
     this.#rechecked = { asOf: 0, rules: acl.snapshot() };
     this.#application = application;
     this.#authorizer = application === undefined ? ruled : both(ruled, application);

@@ -16,16 +16,19 @@ import { isOwnState, isRefusedMessage } from './reserved-topics.js';
 /** What may lift a denial. */
 export type Awaited = 'restart' | 'login';
 
+export type HasUser = (username: string, listener: string | undefined) => boolean;
+
 const REMEDY = 'restart this broker, or restore the previous rules';
 const REASONS: Readonly<Record<Awaited, string>> = {
   restart: `the access rules deny a request that they may allow after the pending restart: ${REMEDY}`,
-  login: 'the access rules use a claim that was added after this login: the client must connect again',
+  login: 'the access rules use a claim or a user that was added after this login: the client must connect again',
 };
 
 const anonymous = (clientId: string): ClientIdentity => ({ ...OFFLINE_CLIENT, clientId, username: undefined });
 
 export class ProvisionalDenials {
   readonly #acl: Acl;
+  readonly #hasUser: HasUser | undefined;
   /** The new rules alone. Undefined while no setting waits. */
   #next: Acl | undefined;
   /** The rules under which clients may have begun what is now denied. */
@@ -40,8 +43,9 @@ export class ProvisionalDenials {
   /** The last client that the present settings have kept out. */
   #keptOut: { readonly settings: string | undefined; clientId?: string } = { settings: undefined };
 
-  constructor(acl: Acl) {
+  constructor(acl: Acl, hasUser?: HasUser) {
     this.#acl = acl;
+    this.#hasUser = hasUser;
     this.update();
   }
 
@@ -97,6 +101,7 @@ export class ProvisionalDenials {
     if (!this.#concerns(client) || this.#acl.mayPublish(client, topic) === 'allow') return undefined;
     if (this.#lacksClaim(client, 'publish', topic)) return 'login';
     const allows = (acl: Acl, who = client): boolean => acl.mayPublish(who, topic) === 'allow';
+    if (this.#allowsAddedUser(client, allows)) return 'login';
     const mayBeLifted =
       this.#mayGetOtherLogin(client) || this.#isPending('loginRules') || this.#willAllow(client, allows);
     const wasAllowed = (): boolean => this.#earlierRulesOf(client).some((acl) => allows(acl));
@@ -107,6 +112,9 @@ export class ProvisionalDenials {
   ofSubscription(client: ClientIdentity, filter: string, request = { topicFilter: filter }): Awaited | undefined {
     if (!this.#concerns(client)) return undefined;
     const after = this.#acl;
+    const allows = (acl: Acl, who = client): boolean => acl.maySubscribe(who, filter, request) === 'allow';
+    if (this.#allowsAddedUser(client, allows) && !(allows(after) && after.mayRead(client, filter) === 'allow'))
+      return 'login';
     if (!after.mayShare(client, request.topicFilter)) return undefined;
     if (after.closedQueueOf(client, request.topicFilter) !== undefined) {
       const isNamed = after.closedQueueOf({ username: client.claimedName }, request.topicFilter) === undefined;
@@ -115,7 +123,6 @@ export class ProvisionalDenials {
     if (after.mayRead(client, filter) === 'allow') return undefined;
     if (this.#lacksClaim(client, 'subscribe', filter)) return 'login';
     const earlier = this.#earlierRulesOf(client);
-    const allows = (acl: Acl, who = client): boolean => acl.maySubscribe(who, filter, request) === 'allow';
     if (!allows(after)) {
       const mayBePart = this.#isPending('parts') && /[+#]/.test(filter) && !this.#isDeniedByRule(client, filter);
       const mayBeLifted = mayBePart || this.#mayLiftReading(client, filter) || this.#willAllow(client, allows);
@@ -139,11 +146,18 @@ export class ProvisionalDenials {
     return isKept ? 'restart' : this.ofSubscription(client, filter, request);
   }
 
-  #concerns({ clientId }: ClientIdentity): boolean {
+  #concerns({ clientId, claimedName }: ClientIdentity): boolean {
     return (
-      this.#earlier.length + this.#addedClaims.length + this.#previewedClaims.length > 0 &&
+      (!!claimedName || this.#earlier.length + this.#addedClaims.length + this.#previewedClaims.length > 0) &&
       clientKind(clientId).needsAuthorization
     );
+  }
+
+  /** A client stays anonymous if its user is added after its login. Its next login verifies the name, or fails. */
+  #allowsAddedUser(client: ClientIdentity, allows: (acl: Acl, who: ClientIdentity) => boolean): boolean {
+    const { clientId, claimedName: username, peer, version } = client;
+    if (!username || !this.#hasUser?.(username, peer.listener)) return false;
+    return allows(this.#acl, { clientId, username, peer, version });
   }
 
   #earlierRulesOf({ username = '' }: ClientIdentity): Acl[] {

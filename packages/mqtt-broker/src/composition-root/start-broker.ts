@@ -323,6 +323,7 @@ async function openBroker(
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer, {
     reserved,
     wills: deps.aedesInstance?.willReviewer, // wills may be due before the instance is attached
+    hasUser: access.hasUser,
     http: access.httpAuthorizer,
     clock,
     timeoutMs: permissionTimeoutMs,

@@ -387,6 +387,22 @@ it('a message at QoS 0 renews a login that lacks an added claim', async () => {
   expect(await device.receive('disconnect')).toMatchObject(BUSY);
 });
 
+it('a client that connected before its user was added logs in again instead of losing messages', async () => {
+  await using test = await TestBroker.start();
+  const ann = { username: 'ann', password: 'secret' };
+  const reader = await test.connect({ ...ann, ...persistent('reader') });
+  const [writer, stranger] = [await test.connect(ann), await test.connect({ username: 'bob' })];
+  await reader.subscribe('ann', { qos: 1 });
+  await new AccessStore(test.meta).setUser(ann.username, ann.password);
+  await setRules(test, 'allow all ${username}');
+  expect([await publish(writer, 'bob'), await publish(stranger, 'bob')]).toEqual([[], []]);
+  writer.publish({ topicName: 'ann', qos: 1 });
+  await test.advance(100);
+  expect([reader.take(), writer.take()]).toMatchObject([[BUSY], [BUSY]]);
+  await publish(await test.connect(ann), 'ann');
+  expect(await received(test, await test.connect({ ...ann, ...persistent('reader') }))).toEqual(['ann']);
+});
+
 it('a later login without the added claim is revoked for good', async () => {
   await using test = await startWithOffice();
   await test.office.subscribe('a/#');
