@@ -135,6 +135,7 @@ export class Connection
   /** Whether the client has asked to be told that its unanswered messages were not stored. */
   declare resendsUnstored?: true;
   declare bridgeSinceMs?: number;
+  declare bridgeBytes?: number;
   /** Whether this connection has created a session that its client will resume. */
   declare beginsSession?: true;
   /** Set while a planned disconnect waits for storage, and once nothing is left to answer. */
@@ -355,6 +356,7 @@ export class Connection
   onBytes(chunk: Buffer): void {
     this.#lastSeen = this.#deps.timerWheel.tick;
     this.#deps.counters.bytesReceived += chunk.length;
+    if (this.bridgeSinceMs !== undefined) this.bridgeBytes = (this.bridgeBytes ?? 0) + chunk.length;
     if (this.#state.phase === 'closing') return; // discard input so that the final output can still be delivered
     this.#packets.push(chunk);
   }

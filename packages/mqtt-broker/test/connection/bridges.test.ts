@@ -116,7 +116,7 @@ describe('The bridge flag', () => {
     },
   );
 
-  it('returns no retained message that the backlog of the bridge replaces or deletes', async () => {
+  it.each([5, 50])('returns no retained message that is replaced or deleted behind a backlog of %i', async (count) => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const connect = () => broker.connect({ version: 4, bridge: true, clientId: 'site', keepAlive: 60 });
     let client = await connect();
@@ -129,7 +129,8 @@ describe('The bridge flag', () => {
     await broker.broker.publish({ topicName: 'central', payload: 'on', retain: true });
     client = await connect();
     await client.subscribe('#');
-    for (let n = 0; n < 5; n++) await sendSlowly('backlog', `${n}`);
+    for (let n = 0; n < count; n++) await sendSlowly('backlog', 'x'.repeat(2000));
+    if (count === 50) await broker.advance('10s'); // TCP retransmits
     await sendSlowly('changed', 'new');
     await sendSlowly('deleted', '');
     expect(client.take()).toMatchObject([{ topicName: 'central' }]);

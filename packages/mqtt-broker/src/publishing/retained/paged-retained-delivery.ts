@@ -22,6 +22,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
+import { extraTransferMs } from '@robustmq/stdx/internal/transfer-time';
 import { pause } from '@robustmq/stdx/pause';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
@@ -73,8 +74,11 @@ const termsOf = ({ record: { qos, identifier } }: ActiveSubscription): Subscript
   subscriptionIdentifiers: identifier === undefined ? undefined : [identifier],
 });
 
-/** MQTT does not mark the end of a bridge's backlog. It is assumed after a pause in its input, or after `longestMs`. */
-const BRIDGE_BACKLOG = { pauseMs: 3000, longestMs: 60_000, pollMs: 500 } as const;
+/**
+ * MQTT does not mark the end of a bridge's backlog. It is assumed after a pause in its input, or after `usualMs`. Both
+ * grow with that input, because a slow link needs time for it, and stalls while TCP retransmits.
+ */
+const BRIDGE_BACKLOG = { pauseMs: 3000, stallMs: 30_000, usualMs: 60_000, longestMs: 600_000, pollMs: 500 } as const;
 
 /** Whether No Local applies to a message. */
 const isOwn = ({ clientId }: Session, { record }: ActiveSubscription, message: Pick<StoredMessage, 'publisherId'>) =>
@@ -436,9 +440,11 @@ export class PagedRetainedDelivery {
   }
 
   async #awaitBacklog(port: SessionPort, isWanted: () => boolean): Promise<void> {
-    const { pauseMs, longestMs, pollMs } = BRIDGE_BACKLOG;
+    const { pauseMs, stallMs, usualMs, longestMs, pollMs } = BRIDGE_BACKLOG;
     for (let waitedMs = 0; !this.#caughtUp.has(port) && !port.isLeaving && isWanted(); waitedMs += pollMs) {
-      if ((port.silentMs ?? 0) >= pauseMs || waitedMs >= longestMs) this.#caughtUp.add(port);
+      const extraMs = extraTransferMs(port.bridgeBytes ?? 0);
+      const hasPaused = (port.silentMs ?? 0) >= Math.min(pauseMs + extraMs, stallMs);
+      if (hasPaused || waitedMs >= Math.min(usualMs + extraMs, longestMs)) this.#caughtUp.add(port);
       else await pause(this.#deps.clock, pollMs);
     }
   }
