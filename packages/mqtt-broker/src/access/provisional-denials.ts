@@ -10,7 +10,7 @@ import type { PendingInput } from './auth-options.js';
 import { type ClientIdentity, OFFLINE_CLIENT } from './authorizer.js';
 import { clientKind } from './client-kinds.js';
 import { withEmptyClaims } from './login-permissions.js';
-import { losesTopic } from './read-scope.js';
+import { losesTopic, readsAllOf } from './read-scope.js';
 import { isOwnState, isRefusedMessage } from './reserved-topics.js';
 
 /** What may lift a denial. */
@@ -113,7 +113,7 @@ export class ProvisionalDenials {
     if (!this.#concerns(client)) return undefined;
     const after = this.#acl;
     const allows = (acl: Acl, who = client): boolean => acl.maySubscribe(who, filter, request) === 'allow';
-    if (this.#allowsAddedUser(client, allows) && !(allows(after) && after.mayRead(client, filter) === 'allow'))
+    if (this.#allowsAddedUser(client, allows) && !(allows(after) && this.#readsAllOfUser(client, filter)))
       return 'login';
     if (!after.mayShare(client, request.topicFilter)) return undefined;
     if (after.closedQueueOf(client, request.topicFilter) !== undefined) {
@@ -158,6 +158,13 @@ export class ProvisionalDenials {
     const { clientId, claimedName: username, peer, version } = client;
     if (!username || !this.#hasUser?.(username, peer.listener)) return false;
     return allows(this.#acl, { clientId, username, peer, version });
+  }
+
+  /** A part of a filter that is denied to the user too is no reason for a login, which may fail. */
+  #readsAllOfUser(client: ClientIdentity, filter: string): boolean {
+    if (this.#acl.mayRead(client, filter) === 'allow') return true;
+    const scope = { clientId: client.clientId, topicFilters: [filter] };
+    return readsAllOf(this.#acl, scope, { ...scope, username: client.claimedName });
   }
 
   #earlierRulesOf({ username = '' }: ClientIdentity): Acl[] {

@@ -403,6 +403,17 @@ it('a client that connected before its user was added logs in again instead of l
   expect(await received(test, await test.connect({ ...ann, ...persistent('reader') }))).toEqual(['ann']);
 });
 
+it('a partly readable filter renews an anonymous login only if the added user may read more of it', async () => {
+  await using test = await TestBroker.start();
+  const [same, more] = [await test.connect({ username: 'ann' }), await test.connect({ username: 'ann' })];
+  await same.subscribe('news/#');
+  await more.subscribe('#');
+  await new AccessStore(test.meta).setUser('ann', 'secret');
+  await setRules(test, 'deny all news/secret', 'allow all news/#', 'allow all ${username}');
+  await test.advance(100);
+  expect([same.take(), more.take()]).toMatchObject([[], [BUSY]]);
+});
+
 it('a later login without the added claim is revoked for good', async () => {
   await using test = await startWithOffice();
   await test.office.subscribe('a/#');
