@@ -31,10 +31,11 @@ export class LimitedService {
     return this.accepted.flatMap(({ kind, topic }) => (kind === 'publish' ? topic : []));
   }
 
-  /** Sends a short message with MQTT 3.1.1, at QoS 0. */
-  sendRetained(topic: string, payload: string): void {
-    const body = Buffer.from(topic + payload);
-    this.#latest?.write(Buffer.from([0x31, 2 + body.length, 0, topic.length, ...body]));
+  /** Sends a short message with MQTT 3.1.1. With a packet id, it has QoS 1. */
+  sendRetained(topic: string, payload: string, packetId?: number): void {
+    const id = packetId === undefined ? [] : [0, packetId];
+    const body = [...Buffer.from(topic), ...id, ...Buffer.from(payload)];
+    this.#latest?.write(Buffer.from([packetId === undefined ? 0x31 : 0x33, 2 + body.length, 0, topic.length, ...body]));
   }
 
   readonly dial = async (): Promise<Duplex> => {

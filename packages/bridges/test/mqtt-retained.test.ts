@@ -103,6 +103,32 @@ it.each([false, true])('MQTT 3.1.1 discards its own fetched values, with clean_s
   expect(two.bridge.stats).toMatchObject({ looped: 1, received: 3 });
 });
 
+it.each([
+  [true, { looped: 1, received: 3 }],
+  [false, { looped: 2, received: 1 }],
+])('MQTT 3.1.1 delivers an equal value at QoS 1 only if there is a remote backlog: %s', async (hasBacklog, stats) => {
+  await using two = await TwoBrokers.start();
+  const service = new LimitedService(() => false);
+  const start = () => two.startBridge({ ...BOTH, protocol_version: '3.1.1' }, { dial: service.dial });
+  const isFetching = () => service.accepted.filter(({ kind }) => kind === 'subscribe').length === 2;
+  for (const topic of ['s/here', 's/there']) await retain(two.edge, topic, 'ON', 1);
+  await start();
+  await two.advance(10_000);
+  await two.bridge.close();
+  service.hasSession = true;
+  await start();
+  if (hasBacklog) service.sendRetained('s/queued', 'first', 1);
+  for (let step = 0; step < 50 && !isFetching(); step++) await two.advance(100);
+  await retain(two.edge, 's/here', 'OFF', 1);
+  await two.idle();
+  service.sendRetained('s/there', 'ON', 2);
+  service.sendRetained('s/there', 'OFF', 3);
+  service.sendRetained('s/here', 'ON', 4);
+  await two.idle();
+  expect(two.bridge.stats).toMatchObject(stats);
+  expect(statesAt(two.edge)).toEqual(['OFF', 'OFF', 'none']);
+});
+
 it.each(['retry', 'restart'])('rejected topics are reported, block no others, and are sent after a %s', async (how) => {
   await using two = await TwoBrokers.start();
   const service = new LimitedService(({ topic }) => topic.includes(' '));

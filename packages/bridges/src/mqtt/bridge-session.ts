@@ -267,8 +267,9 @@ export class MqttSession {
 
   #receive(relay: MessageRelay, packet: PublishPacket): void {
     if (packet.retain) this.#sync?.record(packet, 'in');
+    if (packet.qos > 0 && !this.#options.isCleanSession) this.#sync?.onQueued();
     const topicName = packet.retain ? this.#options.in.find(packet.topicName)?.topic : undefined;
-    const isEcho = topicName !== undefined && this.#sync?.isEcho({ topicName, payload: packet.payload }) === true;
+    const isEcho = topicName !== undefined && this.#sync?.isEcho({ ...packet, topicName }) === true;
     relay.receive(packet, { isBacklog: this.#subscriptions?.isBacklog(packet) === true, isEcho });
   }
 

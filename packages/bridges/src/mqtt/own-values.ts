@@ -2,7 +2,8 @@
 // that it crosses on the link, and the two brokers would then disagree.
 //
 // Only the payload identifies such a value. So just the first message of a topic can count as one, and only during the
-// fetch. If that was an equal message of another publisher, the fetched value follows it.
+// fetch. The remote backlog can last into the fetch, and may have an equal message of another publisher. So if there is
+// a backlog, a value at QoS 1 counts only if it would undo a local change.
 
 import { hash } from 'node:crypto';
 import type { PublishPacket } from '@robustmq/mqtt-broker/client';
@@ -19,6 +20,7 @@ export class OwnValues {
   readonly #digests = new Map<string, string[]>();
   /** Set from open() until the fetch begins. */
   #isTwoWay: ((topicName: string) => boolean) | undefined;
+  #hasBacklog = false;
 
   /** The number of topics whose value may still return. */
   get size(): number {
@@ -39,15 +41,22 @@ export class OwnValues {
     if (digests !== undefined && digests.length < TRACKED_MAX.perTopic) digests.push(digestOf(value));
   }
 
+  onQueued(): void {
+    if (this.#isTwoWay !== undefined) this.#hasBacklog = true;
+  }
+
   onFetch(): void {
     this.#isTwoWay = undefined;
   }
 
   /** Returns whether the value is the bridge's own. */
-  onReceived(value: Value): boolean {
+  onReceived(value: Value & Pick<PublishPacket, 'qos'>): boolean {
     const digests = this.#digests.get(value.topicName);
     this.#digests.delete(value.topicName);
-    return this.#isTwoWay === undefined && digests?.includes(digestOf(value)) === true;
+    if (this.#isTwoWay !== undefined || digests === undefined) return false;
+    const digest = digestOf(value);
+    const isCurrent = digests.length < TRACKED_MAX.perTopic && digests.at(-1) === digest;
+    return digests.includes(digest) && !(this.#hasBacklog && value.qos > 0 && isCurrent);
   }
 
   close(): void {

@@ -122,8 +122,13 @@ export class RetainedSync {
     }
   }
 
+  /** Records an inbound message that the remote broker may have queued during the outage. */
+  onQueued(): void {
+    this.#own.onQueued();
+  }
+
   /** Must be called for each inbound retained message, with its local topic. Returns whether to discard it. */
-  isEcho(value: Pick<PublishPacket, 'topicName' | 'payload'>): boolean {
+  isEcho(value: Pick<PublishPacket, 'topicName' | 'payload' | 'qos'>): boolean {
     if (!this.#own.onReceived(value)) return false;
     if (!this.#sent?.has(value.topicName)) this.#onSent(value); // the remote broker has it
     return true;
