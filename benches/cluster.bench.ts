@@ -1,8 +1,7 @@
 // Measures three nodes that run all roles, beside three NATS nodes: messages, sessions, idle cost and failover.
-// A single node of each runs the same durable workloads.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Broker, type BrokerKind, natsNode, robustmq, robustmqNode } from './brokers.js';
+import { Broker, type BrokerKind, natsNode, robustmqNode } from './brokers.js';
 import { findNats } from './peers.js';
 import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore, poll } from './processes.js';
 import {
@@ -28,9 +27,6 @@ const BETWEEN_WORKLOADS_MS = 1000;
 /** Separates the SIGSTOP failovers of the rounds, which otherwise only wait for timeouts at the same time. */
 const STAGGER_MS = 2000;
 
-/** A single NATS node with `sync_interval: always` needs a sync for each message. */
-const SYNCED_MESSAGES_MAX = 6000;
-
 const DURABLE = ['durable-single', 'durable-latency'] as const;
 
 const ROWS = {
@@ -39,7 +35,7 @@ const ROWS = {
   create: { title: 'Creating a session (cold), CPU µs' },
   resume: { title: 'Resuming a session (cold), CPU µs' },
   move: { title: 'Resuming a session on another node (cold), CPU µs' },
-  idle: { title: 'Idle, CPU ms per second' },
+  idle: { title: 'Without clients, CPU ms per second' },
   local: { title: '`pair1` on one node, CPU µs' },
   remote: { title: '`pair1` from one node to another, CPU µs' },
   single: { title: '`single1` from one node to another, CPU µs' },
@@ -56,7 +52,6 @@ interface Contender {
   /** NATS starts a Raft group for each subscription, so it gets fewer sessions. */
   readonly sessions: number;
   readonly code: 'cold' | 'warm';
-  readonly single: BrokerKind;
   /** Such a contender runs only the message workloads. */
   readonly syncsEachWrite?: boolean;
   /** `ports` are the ports on which the nodes reach each other. */
@@ -67,7 +62,6 @@ export async function run(context: BenchContext): Promise<Report> {
   const { quick, rounds, earlier } = context;
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
-  const alone = new Samples(DURABLE_ROWS, rounds);
   const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : nats())];
   pinToClientCore();
 
@@ -83,19 +77,6 @@ export async function run(context: BenchContext): Promise<Report> {
       if (!syncsEachWrite) await measureSessions(nodes, quick ? 20 : contender.sessions, record);
       await removeCluster(nodes);
     });
-    if (contender.name !== EARLIER)
-      await attempt(`${contender.name}, one node`, async () => {
-        const node = await Broker.start(contender.single);
-        const target = {
-          port: node.port,
-          pids: [node.process.pid],
-          code,
-          countMax: syncsEachWrite ? SYNCED_MESSAGES_MAX : undefined,
-        };
-        for (const name of DURABLE)
-          recordDurable(alone.recorder(contender.name, round), name, await generator.measure(name, target));
-        await node.remove();
-      });
   }
 
   for (let round = 0; round < rounds; round++)
@@ -115,8 +96,7 @@ export async function run(context: BenchContext): Promise<Report> {
 
   const idling = contenders.filter(({ syncsEachWrite }) => !syncsEachWrite);
   await measureIdleAndPause(idling, samples, context);
-  const markdown = `One node:\n\n${alone.byRow()}\n\nThree nodes:\n\n${samples.byRow()}`;
-  return { markdown, comparison: samples.comparison() };
+  return { markdown: samples.byRow(), comparison: samples.comparison() };
 }
 
 /** The clusters of all rounds run at the same time, so that their idle periods overlap. */
@@ -155,7 +135,6 @@ function build(name: string, launcher?: string): Contender {
     name,
     sessions: 1000,
     code: 'cold',
-    single: robustmq([], launcher),
     node: (ports, index) => robustmqNode(ports, index, [], launcher),
   };
 }
@@ -164,7 +143,6 @@ function nats(): Contender[] {
   return findNats().map((peer) => ({
     name: peer.name,
     code: 'warm',
-    single: natsNode(peer),
     syncsEachWrite: peer.sync === 'always',
     sessions: 96,
     node: async (ports, index) => natsNode(peer, ports, index),

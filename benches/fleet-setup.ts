@@ -53,8 +53,11 @@ export async function copyDevice(nodes: Fleet, folders: readonly string[], count
     return model.map(({ key, value }) => ({ put: { key: rename(key), value: Buffer.from(rename(String(value))) } }));
   };
   const length = Math.floor(KEYS_PER_TRANSACTION / model.length);
+  // Devices register in no particular order, and sorted keys would hide the cost of indexing them.
+  const hashOf = (index: number) => Math.imul(index, 0x9e3779b1);
+  const shuffled = Array.from({ length: count - 1 }, (_, i) => i + 1).sort((a, b) => hashOf(a) - hashOf(b));
   await concurrently(Math.ceil((count - 1) / length), 16, (batch) => {
-    const indexes = Array.from({ length }, (_, i) => 1 + batch * length + i).filter((index) => index < count);
+    const indexes = shuffled.slice(batch * length, (batch + 1) * length);
     return meta.transact({ when: [], then: indexes.flatMap(putsOf) });
   });
   await meta.close();

@@ -26,9 +26,6 @@ export interface Peer {
   readonly program: string;
 }
 
-/** The names and versions of the peers that this section has found. */
-export const foundPeers: string[] = [];
-
 /** Returns the peer that its variable names or that is on the PATH. Returns an empty list if there is none. */
 export function findPeer(peer: keyof typeof PEERS): Peer[] {
   const { variable, versionFlag } = PEERS[peer];
@@ -39,9 +36,7 @@ export function findPeer(peer: keyof typeof PEERS): Peer[] {
     console.error(`SKIPPED ${peer}: cannot run ${program}. Install it, or set ${variable} to its path.`);
     return [];
   }
-  const name = `${peer} ${version}`;
-  foundPeers.push(name);
-  return [{ name, program }];
+  return [{ name: `${peer} ${version}`, program }];
 }
 
 export interface NatsPeer extends Peer {

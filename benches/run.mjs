@@ -7,12 +7,12 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { cpus, release, tmpdir, totalmem } from 'node:os';
+import { cpus, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { buildWorkspace } from '../scripts/distribution/artefact.mjs';
-import { root } from '../scripts/run.mjs';
+import { manifest, root } from '../scripts/run.mjs';
 import { replaceBlock, withSummary } from './results-page.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
@@ -100,7 +100,6 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
 
 const summary = [];
-const peers = new Set();
 if (!options.built) buildWorkspace();
 summary.push(`build: ${process.uptime().toFixed(0)} s`);
 for (const name of isFullRun ? Object.keys(SECTIONS).filter((one) => !ON_REQUEST.includes(one)) : positionals) {
@@ -113,7 +112,6 @@ for (const name of isFullRun ? Object.keys(SECTIONS).filter((one) => !ON_REQUEST
   const duration = `${name}: ${((performance.now() - startedAt) / 1000).toFixed(0)} s, ${failures.length} failures`;
   console.log([text, comparison, duration].filter(Boolean).join('\n\n'));
   summary.push(duration);
-  for (const peer of report.peers ?? []) peers.add(peer);
   if (failures.length > 0) process.exitCode = 1;
   if (writesResults) writeResults(name, text);
 }
@@ -182,14 +180,11 @@ async function bundleSection(name) {
   return outfile;
 }
 
-/** A full run writes the page header. A single section states its own environment if the header names another one. */
+/** Each section states its own release and machine, because sections are measured at different times. */
 function writeResults(name, text) {
-  let page = readFileSync(RESULTS, 'utf8');
-  const conditions = `${environment}.\nRounds: ${rounds}.`;
-  const line = `Measured on ${new Date().toISOString().slice(0, 10)} at ${conditions}`;
-  if (isFullRun) page = replaceBlock(page, 'run', `${line} Peers: ${[...peers].join(', ') || 'none'}.`);
-  const matchesHeader = page.slice(0, page.indexOf('<!-- /run -->')).includes(conditions);
-  writeFileSync(RESULTS, withSummary(replaceBlock(page, name, matchesHeader ? text : `${line}\n\n${text}`)));
+  const repeats = /\d–\d/.test(text) ? ` Rounds: ${rounds}.` : ''; // a section that runs once has no ranges
+  const line = `Measured on ${new Date().toISOString().slice(0, 10)} with ${environment}.${repeats}`;
+  writeFileSync(RESULTS, withSummary(replaceBlock(readFileSync(RESULTS, 'utf8'), name, `${line}\n\n${text}`)));
 }
 
 function describeEnvironment() {
@@ -197,5 +192,5 @@ function describeEnvironment() {
   const isModified = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
   const commit = `commit ${git('rev-parse', '--short', 'HEAD')}${isModified ? ' with local changes' : ''}`;
   const hardware = `${cpus().length} cores (${cpus()[0]?.model.trim()}), ${Math.round(totalmem() / 2 ** 30)} GiB`;
-  return `${commit}: ${hardware}, Linux ${release()}, Node ${process.version}`;
+  return `${manifest.version} (${commit}): ${hardware}, Node ${process.version}`;
 }

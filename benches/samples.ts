@@ -76,18 +76,24 @@ export class Samples<Key extends string> {
   #peerCell(peer: string, row: string): string {
     const ratios = this.#ratios(peer, row);
     if (ratios.length === 0) return this.#range(peer, row);
-    const values = this.#medians(peer, row);
-    return `${format(median(values))} (**${median(ratios).toFixed(2)}×**)${this.#roundsNote(ratios)}`;
+    // The ratio of the two medians, so that a reader can check it.
+    const theirs = median(this.#medians(peer, row));
+    const ratio = this.#ratio(row, median(this.#medians(OURS, row)), theirs);
+    return `${format(theirs)} (**${ratio.toFixed(2)}×**)${this.#roundsNote(ratios)}`;
   }
 
-  /** Returns each round's median ratio of corresponding passes. A value above 1 means that our build is better. */
+  /** A value above 1 means that our build is better. */
+  #ratio(row: string, ours: number, theirs: number): number {
+    return this.#rows.get(row)?.better === 'higher' ? ours / theirs : theirs / ours;
+  }
+
+  /** Returns each round's median ratio of corresponding passes. */
   #ratios(other: string, row: string): number[] {
     const theirs = this.#byRound(other, row);
     // A difference of two noisy readings can be zero or negative, and then a ratio means nothing.
     if ([...theirs, ...this.#byRound(OURS, row)].flat().some((value) => value <= 0)) return [];
-    const exponent = this.#rows.get(row)?.better === 'higher' ? 1 : -1;
     return this.#byRound(OURS, row)
-      .map((passes, round) => median(passes.map((ours, i) => (ours / (theirs[round]?.[i] ?? Number.NaN)) ** exponent)))
+      .map((passes, round) => median(passes.map((ours, i) => this.#ratio(row, ours, theirs[round]?.[i] ?? Number.NaN))))
       .filter(Number.isFinite);
   }
 

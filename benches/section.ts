@@ -1,7 +1,6 @@
 // The runtime of a section's process: it isolates failed measurements and passes the report to run.mjs.
 
 import { writeFileSync } from 'node:fs';
-import { foundPeers } from './peers.js';
 import { killProcessesAfter, processCount } from './processes.js';
 
 export interface BenchContext {
@@ -34,7 +33,7 @@ export async function main(run: (context: BenchContext) => Promise<Report>): Pro
   // Clients of a failed measurement can still raise errors. The measurement itself is reported by attempt().
   process.on('uncaughtException', (error) => console.error(`ignored: ${error.message}`));
   const report = await run(context).catch((error) => recordFailure('the section', error));
-  writeFileSync(reportFile, JSON.stringify({ ...report, peers: foundPeers, failures: [...failures] }));
+  writeFileSync(reportFile, JSON.stringify({ ...report, failures: [...failures] }));
   process.exit(0);
 }
 

@@ -24,7 +24,7 @@ const LOADS = [100, 300, 1000, 'lone'] as const;
 
 type Load = (typeof LOADS)[number];
 
-const ROWS: Record<string, Row> = { idle: { title: 'Idle, CPU ms per second' } };
+const ROWS: Record<string, Row> = { idle: { title: 'Connected devices without messages, CPU ms per second' } };
 for (const [figure, unit] of Object.entries({ cpu: 'CPU µs', ack: 'median ms to PUBACK' }))
   for (const load of LOADS)
     ROWS[`${figure} ${load}`] = { title: `${load === 'lone' ? 'Lone publisher' : `${load} messages/s`}, ${unit}` };

@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { robustmq } from './brokers.js';
-import { findNats, findPeer, foundPeers } from './peers.js';
+import { findNats, findPeer } from './peers.js';
 import { freePort, launch, stop, waitForPort } from './processes.js';
 import { EARLIER, OURS, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
@@ -95,9 +95,7 @@ function findPackage(title: string, name: string): { readonly title: string; rea
     console.error(`SKIPPED ${title}: run \`npm install --prefix ${prefix} ${packages}\`, or set BENCH_BULLMQ.`);
     return [];
   }
-  const found = { title: `${title} ${JSON.parse(readFileSync(library, 'utf8')).version}`, library };
-  foundPeers.push(found.title);
-  return [found];
+  return [{ title: `${title} ${JSON.parse(readFileSync(library, 'utf8')).version}`, library }];
 }
 
 const findBullMq = (): Contender[] =>

@@ -11,3 +11,10 @@ it('the summary of the benchmark results follows their tables', async () => {
   const changed = page.replace(/^(\| Idle server, MiB .*\*\*)[\d.]+×/m, (_, start) => `${start}2.00×`);
   expect(withSummary(changed)).toMatch(/Memory of an idle server.* wins, 2.00×/);
 });
+
+it('each section of the benchmark results names its release and machine', () => {
+  const page = readFileSync(new URL('RESULTS.md', benches), 'utf8');
+  const openings = page.match(/^<!-- (?!summary)[\w-]+ -->\n.*/gm) ?? [];
+  expect(openings.length).toBeGreaterThan(20);
+  expect(openings.filter((text) => !/Measured on [\d-]+ with \d+\.\d+\.\d+.*: \d+ cores/.test(text))).toEqual([]);
+});
