@@ -32,8 +32,9 @@ export function replaceBlock(page, name, text) {
 }
 
 export function withSummary(page) {
-  const rows = HEADLINES.map((headline) => find(page, headline))
-    .map(({ link, peer, ratio }) => `| ${link} | ${peer} | ${verdictOf(ratio)} |`);
+  const rows = HEADLINES.map((headline) => find(page, headline)).map(
+    ({ link, peer, ratio }) => `| ${link} | ${peer} | ${verdictOf(ratio)} |`,
+  );
   const header = ['| Measurement | Beside | RobustMQ; above 1× is better |', '| --- | --- | --- |'];
   return replaceBlock(page, 'summary', [...header, ...rows].join('\n'));
 }
