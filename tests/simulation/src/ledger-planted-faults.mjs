@@ -101,7 +101,7 @@ export const LEDGER_PLANTED_FAULTS = [
   },
   {
     name: 'suspension-hides-discards',
-    from: 1,
+    from: 2,
     what: 'the messages that a suspended subscription misses are not recorded',
     file: `${BROKER}/sessions/delivery/send-publish.ts`,
     changes: [['isOwed && port.isSuspended?.(message.topicName)', 'false']],
