@@ -345,6 +345,7 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
     respondingNodeId: 1,
     clusterName: 'robustmq',
     respondingNodeListeners: ['mqtt://127.0.0.1:1883'],
+    respondingNodeCommandFlags: '--config /etc/robustmq/robust-server.toml',
     clientAuthenticationSummary: 'anonymous from this machine; remote clients need a user',
   };
 }

@@ -76,6 +76,18 @@ inBrowser('the dashboard', () => {
     expect(new Set(builtScript().match(/\/api\/v\d+/g))).toEqual(new Set(['/api/v2']));
   });
 
+  test.each([
+    ['nobody', '#/overview', "robust-server publish hello/world 'it works'"],
+    ['garden', '#/why?client=app-9&does=get&topic=garden', 'robust-server clients delete app-9'],
+    ['garden', '#/nodes', 'robust-server config print'],
+  ] as const)('in the scene %s, a command of %s names the configuration file', async (scene, view, command) => {
+    server.show(scene);
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/${view}`);
+    expect(await page.getByText(command).textContent()).toBe(`${command} --config /etc/robustmq/robust-server.toml`);
+    await page.context().close();
+  });
+
   test('renders names as text, whatever they contain', async () => {
     server.show('odd-names');
     const { page, faults } = await open(browser, server.url, desk);

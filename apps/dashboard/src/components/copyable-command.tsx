@@ -1,5 +1,12 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { overview } from '../data/overview.js';
+
+/** Completes a command of the server. On a service, it finds the server and its secret only through their file. */
+export const withServerFlags = (command: string): string =>
+  `${command} ${overview.value?.respondingNodeCommandFlags ?? ''}`.trimEnd();
+
+export const ServerCommand = ({ text }: { text: string }): JSX.Element => <Command text={withServerFlags(text)} />;
 
 /** A command or setting with a copy button. */
 export function Command({ text }: { text: string }): JSX.Element {

@@ -5,7 +5,7 @@ import { outage, reconnect, updateError } from '../data/live-stream.js';
 import { overview } from '../data/overview.js';
 import { link } from '../data/router.js';
 import { clockTime, duration } from '../format.js';
-import { Command } from './copyable-command.js';
+import { ServerCommand } from './copyable-command.js';
 import { nowMs } from './current-time.js';
 
 /** While an update error persists, the server repeats it at least this often. */
@@ -77,7 +77,7 @@ function ProblemLine({ problem }: { problem: Alarm }): JSX.Element {
             <li key={step.message}>
               <div>
                 {step.message}
-                {step.command && <Command text={step.command} />}
+                {step.command && <ServerCommand text={step.command} />}
               </div>
             </li>
           ))}

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { Command } from '../components/copyable-command.js';
+import { ServerCommand } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
@@ -45,7 +45,7 @@ export function FaultToleranceSection(): JSX.Element {
       {data?.recommendations.map(({ message, command }) => (
         <div key={message} class="summary after">
           {message}
-          {command && <Command text={command} />}
+          {command && <ServerCommand text={command} />}
         </div>
       ))}
     </PolledSection>

@@ -38,6 +38,9 @@ export function LoginPage(): JSX.Element {
         <p>If you do not have that link, or it was already used, print a new one on any node:</p>
         <Command text="robust-server dashboard" />
         <p class="dim">
+          For a service, as root: <code>robust-server dashboard --config /etc/robustmq/robust-server.toml</code>
+        </p>
+        <p class="dim">
           In a container: <code>docker exec robustmq robust-server dashboard</code>
         </p>
       </div>

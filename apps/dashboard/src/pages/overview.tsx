@@ -4,7 +4,7 @@ import { countTicksOf, linePath } from '../charts/line-geometry.js';
 import { AttentionNotices } from '../components/attention-notices.js';
 import { BacklogTable } from '../components/backlog-table.js';
 import { closest } from '../components/closest-ancestor.js';
-import { Command } from '../components/copyable-command.js';
+import { Command, ServerCommand } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { EventLog } from '../components/event-log.js';
@@ -79,9 +79,9 @@ export function FirstSteps({
       <div class="two">
         <div>
           <h2>Send the first message</h2>
-          <p>Subscribe in one terminal and publish from another, on the server machine.</p>
-          <Command text="robust-server subscribe 'hello/#'" />
-          <Command text="robust-server publish hello/world 'it works'" />
+          <p>Subscribe in one terminal and publish from another, on the server machine. For a service, use root.</p>
+          <ServerCommand text="robust-server subscribe 'hello/#'" />
+          <ServerCommand text="robust-server publish hello/world 'it works'" />
         </div>
         <DemoOffer />
       </div>

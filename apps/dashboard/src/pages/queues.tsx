@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { withServerFlags } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { Warnings } from '../components/error-text.js';
 import { describeUnreachable } from '../components/node-name.js';
@@ -68,7 +69,7 @@ export function Queues(): JSX.Element {
         {polled.data && items.length === 0 && (
           <p class="summary">
             There are no queues. A queue stores jobs until a worker has handled them. Create one with{' '}
-            <code>robust-server queues add workers --filter 'jobs/#'</code>.
+            <code>{withServerFlags("robust-server queues add workers --filter 'jobs/#'")}</code>.
           </p>
         )}
       </PolledSection>

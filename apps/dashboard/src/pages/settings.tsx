@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
+import { withServerFlags } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
 import { withHost } from '../components/node-name.js';
@@ -36,7 +37,7 @@ export function Settings(): JSX.Element {
         </p>
       ))}
       <p class="dim">
-        To list all settings, including defaults: <code>robust-server config print</code>
+        To list all settings, including defaults: <code>{withServerFlags('robust-server config print')}</code>
       </p>
     </section>
   );

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { withServerFlags } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { describeUnreachable, NodeName } from '../components/node-name.js';
@@ -63,11 +64,11 @@ export function StoredSettings(): JSX.Element {
       <DataTable class="stack data revisions" columns={columns} items={items} keyOf={({ revision }) => revision} />
       <p class="dim">
         {currentRevision === undefined ? 'To store one file for all brokers' : 'To change it'}, run{' '}
-        <code>robust-server config apply FILE</code> on a node.
+        <code>{withServerFlags('robust-server config apply FILE')}</code> on a node.
         {items.length > 1 && (
           <>
             {' '}
-            To undo the last change, run <code>robust-server config rollback</code>.
+            To undo the last change, run <code>{withServerFlags('robust-server config rollback')}</code>.
           </>
         )}
       </p>

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { Command } from '../components/copyable-command.js';
+import { Command, ServerCommand } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
@@ -113,7 +113,7 @@ function NoStream(): JSX.Element {
         one to the configuration file of each node, and reload it:
       </p>
       <Command text={'[streams.sensors]\nfilter = "sensors/#"\nretention = "30d"'} />
-      <Command text="robust-server reload" />
+      <ServerCommand text="robust-server reload" />
     </div>
   );
 }

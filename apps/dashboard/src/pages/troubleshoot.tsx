@@ -1,6 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Command, CopyButton } from '../components/copyable-command.js';
+import { CopyButton, ServerCommand } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
 import { describeUnreachable } from '../components/node-name.js';
 import { fieldValue } from '../components/submit-form.js';
@@ -192,7 +192,7 @@ function Advice({ recommendation: { message, command } }: { recommendation: Reco
   return (
     <>
       <p>{message}</p>
-      {command && <Command text={command} />}
+      {command && <ServerCommand text={command} />}
     </>
   );
 }

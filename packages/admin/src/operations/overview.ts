@@ -1,5 +1,6 @@
 // The state of the whole cluster, available from any node.
 
+import { resolve } from 'node:path';
 import { limitedSignal, NODE_KEY_PREFIX } from '@robustmq/node-runtime';
 import {
   addressesOf,
@@ -13,6 +14,7 @@ import {
   offlineVoters,
   runningBroker,
 } from '@robustmq/roles';
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import * as z from 'zod';
 import type { BackupReport } from '../api-schemas/index.js';
 import { PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -205,6 +207,7 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
     respondingNodeId: config.node_id,
     measuredAt: toTimestamp(clock.wallTime()),
     respondingNodeListeners: mqttListeners(node).map(({ url }) => url),
+    respondingNodeCommandFlags: node.loaded.file && `--config ${shellQuoted(resolve(node.loaded.file))}`,
     clientAuthenticationSummary: describeClients(config),
     alarms: alarms.map((alarm) => ({
       ...alarm,

@@ -151,6 +151,10 @@ export const Overview = z.object({
   respondingNodeListeners: z
     .array(z.string())
     .describe('The URLs of the responding node, such as `mqtt://127.0.0.1:1883`.'),
+  respondingNodeCommandFlags: z
+    .string()
+    .optional()
+    .describe('The flags that give a command the configuration file of the responding node, quoted for a shell.'),
   clientAuthenticationSummary: z.string().describe('Who may connect over MQTT, as text.'),
   alarms: z.array(Alarm).describe('Most severe first. Empty if the cluster is healthy.'),
   metrics: Metrics,
