@@ -21,6 +21,8 @@ import { writePrograms } from './artefact.mjs';
 import { addRuntime, findNode, THIS_PLATFORM } from './bundled-runtime.mjs';
 
 const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
+/** The manual tells its reader to copy these. */
+const MONITORING_FILES = ['robustmq-alerts.yml', 'robustmq-grafana.json'].map((name) => `packaging/monitoring/${name}`);
 
 /** Writes the executable and its SBOM to `out`, and returns the executable's path. */
 export async function writeExecutable(out, platform) {
@@ -32,9 +34,7 @@ export async function writeExecutable(out, platform) {
     const node = join(stage, 'lib/node');
     // Saves 18 MB, if either tool knows the architecture. Stripping after the injection would corrupt the file.
     ['strip', 'llvm-strip'].some((tool) => spawnSync(tool, [node]).status === 0);
-    await inject(node, 'NODE_SEA_BLOB', await buildBlob(stage, platform), {
-      sentinelFuse: 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2',
-    });
+    await injectBlob(node, await buildBlob(stage, platform));
     chmodSync(node, 0o755);
     renameSync(node, file); // an executable that is running cannot be overwritten
     copyFileSync(join(stage, 'sbom.cdx.json'), `${file}.cdx.json`);
@@ -42,6 +42,17 @@ export async function writeExecutable(out, platform) {
     rmSync(stage, { recursive: true, force: true });
   }
   return file;
+}
+
+/** postject warns that it cannot name the sections of ELF notes. Node finds the blob by its segment, so that is harmless. */
+async function injectBlob(node, blob) {
+  const { warn } = console;
+  console.warn = (...args) => /Can't find string offset for section name '\.note/.test(args[0]) || warn(...args);
+  try {
+    await inject(node, 'NODE_SEA_BLOB', blob, { sentinelFuse: 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2' });
+  } finally {
+    console.warn = warn;
+  }
 }
 
 /**
@@ -65,7 +76,7 @@ async function buildBlob(stage, platform) {
   const pages = readdirSync(join(root, 'docs'), { recursive: true })
     .filter((path) => path.endsWith('.md'))
     .map((path) => `docs/${path}`);
-  for (const page of pages) assets[page] = join(root, page);
+  for (const page of [...pages, ...MONITORING_FILES]) assets[page] = join(root, page);
   for (const path of readdirSync(stage, { recursive: true }).filter((file) => file.endsWith('.mjs'))) {
     writeFileSync(join(stage, path), withManualCommands(readFileSync(join(stage, path), 'utf8'), pages));
     assets[path.replace(/^lib\//, '')] = path;

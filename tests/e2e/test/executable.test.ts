@@ -29,7 +29,10 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     const home = join(scratch, 'é 100% #1');
     await mkdir(home);
     const build = `(await import('./scripts/distribution/executable.mjs')).writeExecutable('${home}', 'linux-${process.arch}')`;
-    await run(process.execPath, ['--input-type=module', '--eval', build], { cwd: repositoryRoot });
+    const { stdout, stderr } = await run(process.execPath, ['--input-type=module', '--eval', build], {
+      cwd: repositoryRoot,
+    });
+    expect(stdout + stderr).not.toContain('warning:');
     launcher = join(home, (await readdir(home)).sort()[0] ?? '');
     await rm(`${launcher}.cdx.json`);
     env = { PATH: home, HOME: scratch };
@@ -124,6 +127,11 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     const page = readFileSync(join(repositoryRoot, 'docs/reference/memory.md'), 'utf8');
     for (const name of ['reference/memory', '../reference/memory.md#heap', 'memory'])
       expect((await command('--manual', name)).stdout).toBe(page);
+    expect((await command('--help')).stdout).toContain('The manual: robust-server --manual [PAGE]');
+    for (const name of ['robustmq-alerts.yml', 'robustmq-grafana.json'])
+      expect((await command('--manual', name)).stdout).toBe(
+        readFileSync(join(repositoryRoot, 'packaging/monitoring', name), 'utf8'),
+      );
     expect(await command('--manual', 'nothing')).toMatchObject({ code: 64, stdout: '' });
   }, 60_000);
 

@@ -157,9 +157,11 @@ function withSections(program: Program<unknown>, output: string): string {
   const more = program.commands.every(isCommon)
     ? ''
     : `\n\nAll commands, including those for a single role: ${name} ${HELP_ALL}`;
+  // Only the single executable contains the manual.
+  const manual = process.getBuiltinModule('node:sea').isSea() ? `\nThe manual: ${name} --manual [PAGE]` : '';
   return output.replace(
     /^Commands:(\n.+)+/m,
-    () => formatSections(sections, [...listed, COMPLETION], columns()) + more,
+    () => formatSections(sections, [...listed, COMPLETION], columns()) + more + manual,
   );
 }
 
