@@ -72,6 +72,20 @@ describe('A draining broker', () => {
     expect([left[0]?.atMs, left.length]).toEqual([3_000, 100]);
   });
 
+  it('ends after clientsMs if no worker has a job', async () => {
+    come(1_500);
+    const endedMs = empty({ clientsMs: 7_000 }).then(() => clock.now() - beganMs);
+    await pass(16_000);
+    expect([await endedMs, left.length]).toEqual([11_950, 1_500]);
+  });
+
+  it('also ends then if wills pile up, and leaves the remaining clients to close()', async () => {
+    come(100);
+    const endedMs = empty({ clientsMs: 7_000 }, () => true).then(() => clock.now() - beganMs);
+    await pass(16_000);
+    expect([await endedMs, left.length]).toEqual([12_250, 0]);
+  });
+
   it('accepts clients for a while, closes its ports, and then disconnects all clients at an even rate', async () => {
     come(1_500);
     const emptied = empty();

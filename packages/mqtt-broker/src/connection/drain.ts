@@ -26,6 +26,8 @@ export interface RebalanceOptions {
 export interface DrainOptions extends RebalanceOptions {
   /** How long to keep accepting clients, so that load balancers have time to notice the drain. Default 0. */
   readonly delayMs?: number | undefined;
+  /** @internal How long to move clients after the delay. From then on, the drain continues only while workers have jobs. */
+  readonly clientsMs?: number | undefined;
 }
 
 const durationOf = ({ durationMs, overMs }: RebalanceOptions): number => durationMs ?? overMs ?? 10_000;
@@ -46,6 +48,8 @@ interface DrainedBroker {
 
 const PER_SECOND_MIN = 100;
 const STEP_MS = 50;
+/** The time for the last clients to close. */
+const LAST_STEP_MS = 250;
 /**
  * How many consecutive steps (2.5 seconds) to wait for unreachable peers. The limit counts steps, not time. After this
  * process stalls, peers appear unreachable for a moment, and a time limit could already have run out during the stall.
@@ -69,10 +73,10 @@ function stepsWhile(peerAvailability: () => PeerAvailability, onGo: () => void):
   };
 }
 
-/** Drains the broker. Resolves when no client is left, no peer accepts clients, or the signal aborts. */
+/** Drains the broker. Resolves when no client is left, no peer accepts clients, `clientsMs` is over, or the signal aborts. */
 export async function drainBroker(
   broker: DrainedBroker,
-  { delayMs = 0, ...options }: DrainOptions,
+  { delayMs = 0, clientsMs = Number.POSITIVE_INFINITY, ...options }: DrainOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, connections, peerAvailability, closeListeners, watchWorkers } = broker;
@@ -82,7 +86,8 @@ export async function drainBroker(
   const leave = (connection: Connection) => send(connection, reference(), ReasonCode.serverShuttingDown);
   const workers = new WorkerDrain(clock, leave);
   const look = stepsWhile(peerAvailability, () => workers.step(untilMs + durationMs));
-  const next = () => (connections.size === 0 || signal.aborted ? 'end' : look());
+  const isLate = () => clock.now() >= untilMs + clientsMs + LAST_STEP_MS && workers.isDone;
+  const next = () => (connections.size === 0 || isLate() || signal.aborted ? 'end' : look());
   if (peerAvailability() !== 'none') for (const one of connections) if (isWorker(one)) workers.add(one);
   // A load balancer would send a new worker here again until the listeners close.
   const unwatch = watchWorkers((worker) => workers.add(worker, untilMs));
@@ -94,7 +99,8 @@ export async function drainBroker(
       const step = next();
       return step === 'go' && broker.isCongested?.() ? 'wait' : step;
     };
-    await evenly([...connections], { clock, durationMs, next: paced }, (one) => workers.has(one) || leave(one));
+    const pace = { clock, durationMs: Math.min(durationMs, clientsMs), next: paced };
+    await evenly([...connections], pace, (one) => workers.has(one) || leave(one));
     while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
   } finally {
     unwatch();

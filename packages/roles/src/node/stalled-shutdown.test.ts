@@ -5,7 +5,7 @@ import { watchShutdown } from './stalled-shutdown.js';
 it.each([
   ['without a quorum', 60_000, 60_000, 'stalled at 4000'],
   ['during an election', 3000, 10_000, 'complete at 10000'],
-  ['that hangs for another reason', 0, 60_000, 'stalled at 17000'],
+  ['that hangs for another reason', 0, 60_000, 'late at 17000'],
 ])('A shutdown %s', async (_, unavailableMs, takesMs, expected) => {
   const clock = new ManualClock();
   const startMs = clock.now();

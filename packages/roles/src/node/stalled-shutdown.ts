@@ -19,15 +19,15 @@ interface ShutdownDeps {
   readonly signal: AbortSignal;
 }
 
-/** Resolves when a shutdown that starts now is complete, or should stop waiting for other nodes. */
-export async function watchShutdown(deps: ShutdownDeps): Promise<'complete' | 'stalled'> {
+/** Resolves when a shutdown that starts now is complete, has no quorum (`stalled`), or is near its deadline (`late`). */
+export async function watchShutdown(deps: ShutdownDeps): Promise<'complete' | 'stalled' | 'late'> {
   const { clock, deadlineMs, isUnavailable, signal } = deps;
   const endMs = clock.now() + deadlineMs * DEADLINE_FRACTION;
   let lastAvailableMs = clock.now();
   for (;;) {
     await pause(clock, Math.max(0, Math.min(POLL_INTERVAL_MS, endMs - clock.now())), signal);
     if (signal.aborted) return 'complete';
-    if (clock.now() >= endMs) return 'stalled';
+    if (clock.now() >= endMs) return 'late';
     if (!(await isUnavailable())) lastAvailableMs = clock.now();
     else if (!signal.aborted && clock.now() - lastAvailableMs >= UNAVAILABLE_MS_MAX) return 'stalled';
   }

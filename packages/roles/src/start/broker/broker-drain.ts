@@ -10,6 +10,8 @@ import type { Node } from '../../node/node.js';
 
 /** The fraction of the shutdown deadline available for draining. The rest is reserved for closing. */
 const DRAIN_FRACTION = 0.75;
+/** The fraction for moving clients, which leaves time for the final writes. Only running jobs extend a drain beyond it. */
+const CLIENTS_FRACTION = 0.6;
 /** The interval at which a drained broker checks whether any peer accepts clients. */
 const CHECK_INTERVAL_MS = 1000;
 /**
@@ -101,9 +103,11 @@ export class BrokerDrain implements AsyncDisposable {
     const { connectionCount: clients, hasAvailablePeer } = this.#broker;
     if (clients > 0 && hasAvailablePeer) log.info({ part: 'broker', clients }, 'the clients were moved to other nodes');
     const times = { delayMs: delay * 1000 * scale, durationMs: drainSeconds * 1000 * scale };
+    // Even after a long delay, the peers must not get all clients at once.
+    const clientsMs = Math.max(times.durationMs / 2, config.shutdown.deadline_ms * CLIENTS_FRACTION - times.delayMs);
     const drainFinished = new AbortController();
     const drainResult = this.#broker
-      .drain({ ...times, serverReference: redirect })
+      .drain({ ...times, clientsMs, serverReference: redirect })
       .finally(() => drainFinished.abort());
     await Promise.race([drainResult, pause(clock, allowedMs, drainFinished.signal)]);
   }
