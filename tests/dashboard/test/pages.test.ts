@@ -78,7 +78,7 @@ inBrowser('the dashboard', () => {
 
   test.each([
     ['nobody', '#/overview', "robust-server publish hello/world 'it works'"],
-    ['garden', '#/why?client=app-9&does=get&topic=garden', 'robust-server clients delete app-9'],
+    ['garden', '#/nodes', 'robust-server journal set-replication-factor 3'],
     ['garden', '#/nodes', 'robust-server config print'],
   ] as const)('in the scene %s, a command of %s names the configuration file', async (scene, view, command) => {
     server.show(scene);

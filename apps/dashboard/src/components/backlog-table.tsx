@@ -5,7 +5,7 @@ import { listedBacklogs } from '../data/backlogs.js';
 import { link } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { bytes, duration, formatInteger, truncateMiddle } from '../format.js';
-import { CopyButton } from './copyable-command.js';
+import { CopyButton, withServerFlags } from './copyable-command.js';
 import { type Column, DataTable } from './data-table.js';
 import { describeUnreachable } from './node-name.js';
 
@@ -48,7 +48,8 @@ const COLUMNS: readonly Column<Backlog>[] = [
         <details>
           <summary class="dim">If the messages are not needed</summary>
           <div>{REMEDIES[kind].deletion}</div>
-          <code>{truncateMiddle(command, 72)}</code> <CopyButton text={() => command} label="Copy" />
+          <code>{withServerFlags(truncateMiddle(command, 72))}</code>{' '}
+          <CopyButton text={() => withServerFlags(command)} label="Copy" />
         </details>
       </div>
     ),
