@@ -3,8 +3,12 @@ import { useState } from 'preact/hooks';
 import { overview } from '../data/overview.js';
 
 /** Completes a command of the server. On a service, it finds the server and its secret only through their file. */
-export const withServerFlags = (command: string): string =>
-  `${command} ${overview.value?.respondingNodeCommandFlags ?? ''}`.trimEnd();
+export function withServerFlags(command: string): string {
+  const flags = overview.value?.respondingNodeCommandFlags;
+  // Whatever follows an unquoted `--` is an argument.
+  const end = /^[^'"]*?(?= -- )/.exec(command)?.[0].length ?? command.length;
+  return flags ? `${command.slice(0, end)} ${flags}${command.slice(end)}` : command;
+}
 
 export const ServerCommand = ({ text }: { text: string }): JSX.Element => <Command text={withServerFlags(text)} />;
 
