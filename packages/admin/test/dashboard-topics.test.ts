@@ -103,6 +103,18 @@ it('a publish reports which clients received the message, will receive it, or di
   expect(await api.ask('/publish', { body: { topic: 'a/'.repeat(300) } })).toMatchObject({ status: 400 });
 });
 
+it('a message that only a viewer receives is not reported as undelivered', async () => {
+  await using api = await DashboardFixture.start({ nodes: 2 });
+  await api.logIn();
+  const say = async (topic: string) => (await api.ask('/publish', { body: { topic, text: 'hi' } })).body.say;
+  const [here] = api.brokers;
+  here?.broker.admin.messages('hello/#', undefined);
+  expect(await say('hello/world')).toMatch(/^Published\. .* is watching hello\/world/);
+  expect(await say('other')).toMatch(/^Not delivered/);
+  await here?.advance(4_000);
+  expect(await say('hello/world')).toMatch(/^Not delivered/);
+});
+
 it('the flow connects publishers with subscribers', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();

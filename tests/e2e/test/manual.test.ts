@@ -154,7 +154,7 @@ it('README: the first message', async () => {
   await server.until(READY);
   const subscriber = begin('README.md', 'robust-server subscribe');
   await subscriber.until(/waiting for messages/);
-  await reader.type('README.md', 'robust-server publish');
+  expect(await reader.type('README.md', 'robust-server publish')).toContain('Published.');
   await subscriber.until(/hello\/world it works/);
   await server.end();
   await begin('README.md', 'robust-server start  ').until(READY);

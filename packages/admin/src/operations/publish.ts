@@ -77,8 +77,9 @@ export const publish = defineOperation({
       ...(notInspected > 0 && { notInspected }),
     };
     const stream = broker.streams.status.active.find(({ topicFilter }) => topicMatches(topicFilter, topic))?.name;
+    const hasViewer = broker.admin.hasViewer(topic);
     return {
-      message: describePublish({ ...input, stream }, counts, deletion, withoutStandbys(missing)),
+      message: describePublish({ ...input, stream, hasViewer }, counts, deletion, withoutStandbys(missing)),
       ...counts,
       subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
       unreachableNodes: toUnreachableNodes(missing),
@@ -98,7 +99,12 @@ function asInvalidTopic(error: unknown): never {
 
 /** "Delivered to 2 clients, queued for 1." */
 function describePublish(
-  { topic, retain, stream }: PublishRequest & { readonly stream: string | undefined },
+  {
+    topic,
+    retain,
+    stream,
+    hasViewer,
+  }: PublishRequest & { readonly stream: string | undefined; readonly hasViewer: boolean },
   {
     delivered,
     queued,
@@ -123,6 +129,8 @@ function describePublish(
   if (missing.length > 0)
     return `Published. No client of a responding node is subscribed to ${topic}.${describeMissing(missing)}`;
   if (stream !== undefined && !retain) return `Stored in the stream ${stream}.`;
+  if (hasViewer)
+    return `Published${retain ? ' and retained' : ''}. The subscribe command or the dashboard is watching ${topic}, but no MQTT client is subscribed.`;
   const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
   return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
 }

@@ -177,6 +177,13 @@ export class LiveTopicCounters {
     return recent;
   }
 
+  /** Whether a viewer is polling for the messages of the topic. */
+  hasViewer(topicName: string): boolean {
+    if (topicName.startsWith('$')) return false;
+    const sinceMs = this.#clock.now() - IDLE_MS;
+    return [...this.#open].some(([filter, { askedMs }]) => askedMs >= sinceMs && topicMatches(filter, topicName));
+  }
+
   /**
    * Counts a message published on this broker. `kept` is normally the same object for all messages of a topic. The
    * displayed value is copied once per topic and event-loop iteration, not per message.

@@ -432,6 +432,11 @@ export class EngineQueries {
     return this.#deps.liveTopics.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
   }
 
+  /** @internal Whether a viewer is polling messages() for the topic. A viewer has no subscription. */
+  hasViewer(topicName: string): boolean {
+    return this.#deps.liveTopics.hasViewer(topicName);
+  }
+
   /**
    * @internal Calls `onMessage` for each message published to these topics on this broker, even while the live view is
    * off. Replaces the previous registration.
