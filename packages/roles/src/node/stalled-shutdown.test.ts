@@ -17,3 +17,12 @@ it.each([
   for (let i = 0; i < 40; i++) await clock.advanceAndSettle(500);
   expect(await outcome).toBe(expected);
 });
+
+it('blames the quorum if it is lost shortly before the deadline', async () => {
+  const clock = new ManualClock();
+  const lostMs = clock.now() + 3000;
+  const isUnavailable = async () => clock.now() >= lostMs;
+  const outcome = watchShutdown({ clock, deadlineMs: 6000, isUnavailable, signal: new AbortController().signal });
+  for (let i = 0; i < 12; i++) await clock.advanceAndSettle(500);
+  expect(await outcome).toBe('stalled');
+});

@@ -24,11 +24,13 @@ export async function watchShutdown(deps: ShutdownDeps): Promise<'complete' | 's
   const { clock, deadlineMs, isUnavailable, signal } = deps;
   const endMs = clock.now() + deadlineMs * DEADLINE_FRACTION;
   let lastAvailableMs = clock.now();
+  let hasQuorum = true;
   for (;;) {
     await pause(clock, Math.max(0, Math.min(POLL_INTERVAL_MS, endMs - clock.now())), signal);
     if (signal.aborted) return 'complete';
-    if (clock.now() >= endMs) return 'late';
-    if (!(await isUnavailable())) lastAvailableMs = clock.now();
+    if (clock.now() >= endMs) return hasQuorum ? 'late' : 'stalled';
+    hasQuorum = !(await isUnavailable());
+    if (hasQuorum) lastAvailableMs = clock.now();
     else if (!signal.aborted && clock.now() - lastAvailableMs >= UNAVAILABLE_MS_MAX) return 'stalled';
   }
 }
