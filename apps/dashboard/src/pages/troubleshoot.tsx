@@ -1,6 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { CopyButton, ServerCommand } from '../components/copyable-command.js';
+import { CopyButton, ServerCommand, withServerFlags } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
 import { describeUnreachable } from '../components/node-name.js';
 import { fieldValue } from '../components/submit-form.js';
@@ -206,7 +206,7 @@ function asText({ message, recentEvents, discards = [], checks, recommendations 
     ['Current checks', ...checks.map((step) => `${step.result}: ${step.name}. ${step.message}`)].join('\n'),
     [
       'What to do',
-      ...recommendations.flatMap((one) => [one.message, ...(one.command ? [`  ${one.command}`] : [])]),
+      ...recommendations.flatMap((one) => [one.message, ...(one.command ? [`  ${withServerFlags(one.command)}`] : [])]),
     ].join('\n'),
   ].join('\n\n');
 }
