@@ -110,6 +110,7 @@ it('a message that only a viewer receives is not reported as undelivered', async
   const [here] = api.brokers;
   here?.broker.admin.messages('hello/#', undefined);
   expect(await say('hello/world')).toMatch(/^Published\. .* is watching hello\/world/);
+  here?.broker.admin.topic('other');
   expect(await say('other')).toMatch(/^Not delivered/);
   await here?.advance(4_000);
   expect(await say('hello/world')).toMatch(/^Not delivered/);

@@ -77,6 +77,8 @@ export interface Counting {
 interface OpenTopic {
   readonly isFilter: boolean;
   readonly askedMs: number;
+  /** When its messages were last polled. A query of the topic's value does not count. */
+  readonly polledMs: number;
   readonly recent: RecentMessages;
 }
 
@@ -164,7 +166,7 @@ export class LiveTopicCounters {
    * Buffers the next messages of a topic or filter for a minute. Returns undefined if the limit of open topics is
    * reached.
    */
-  open(topicName: string): RecentMessages | undefined {
+  open(topicName: string, { isPoll = false }: { readonly isPoll?: boolean } = {}): RecentMessages | undefined {
     const nowMs = this.#clock.now();
     const known = this.#open.get(topicName);
     for (const [name, { askedMs }] of this.#open) {
@@ -173,7 +175,8 @@ export class LiveTopicCounters {
     }
     if (known === undefined && this.#open.size >= OPEN_MAX) return undefined;
     const recent = known?.recent ?? new RecentMessages();
-    this.#open.set(topicName, { recent, askedMs: nowMs, isFilter: /[+#]/.test(topicName) });
+    const polledMs = isPoll ? nowMs : (known?.polledMs ?? Number.NEGATIVE_INFINITY);
+    this.#open.set(topicName, { recent, askedMs: nowMs, polledMs, isFilter: /[+#]/.test(topicName) });
     return recent;
   }
 
@@ -181,7 +184,7 @@ export class LiveTopicCounters {
   hasViewer(topicName: string): boolean {
     if (topicName.startsWith('$')) return false;
     const sinceMs = this.#clock.now() - IDLE_MS;
-    return [...this.#open].some(([filter, { askedMs }]) => askedMs >= sinceMs && topicMatches(filter, topicName));
+    return [...this.#open].some(([filter, { polledMs }]) => polledMs >= sinceMs && topicMatches(filter, topicName));
   }
 
   /**

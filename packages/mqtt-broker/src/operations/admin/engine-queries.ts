@@ -429,7 +429,8 @@ export class EngineQueries {
   /** @internal Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
   messages(topicName: string, number: number | undefined): NewMessages {
     this.#viewTopics();
-    return this.#deps.liveTopics.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
+    const recent = this.#deps.liveTopics.open(topicName, { isPoll: true });
+    return recent?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
   }
 
   /** @internal Whether a viewer is polling messages() for the topic. A viewer has no subscription. */
