@@ -650,8 +650,8 @@ export class SessionLifecycle {
     });
   }
 
-  #onExpired(session: Session): void {
-    void this.#registry.withLock(session.clientId, async () => {
+  #onExpired(session: Session): Promise<void> {
+    return this.#registry.withLock(session.clientId, async () => {
       if (!canExpire(session)) return;
       if (session.expirySeconds > 0) this.expired++; // else it had already ended
       await this.#expire(session, undefined);
@@ -659,9 +659,9 @@ export class SessionLifecycle {
   }
 
   /** Called when a pending will has been published or dropped. */
-  #onWillDone(session: Session): void {
+  async #onWillDone(session: Session): Promise<void> {
     if (this.isClosed) return; // left to the next start; the producer id deduplicates the will
-    void this.#registry.withLock(session.clientId, () =>
+    await this.#registry.withLock(session.clientId, () =>
       canExpire(session) && isOver(session) && session.will === undefined && session.lateWills === undefined
         ? this.#expire(session, undefined)
         : this.#writeRecord(session),

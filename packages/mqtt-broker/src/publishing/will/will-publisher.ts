@@ -30,6 +30,7 @@ import { clientKind } from '../../access/client-kinds.js';
 import { narrowLogin } from '../../access/login-permissions.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import { settleWithTimeout } from '../../access/safe-callbacks.js';
+import { BoundedTasks } from '../../limits/bounded-tasks.js';
 import { isLate, READING_MS } from '../../limits/process-pause-detection.js';
 import type { QuotaTable } from '../../limits/quota-table.js';
 import type { Message } from '../../protocol/message.js';
@@ -108,10 +109,13 @@ export class WillPublisher {
   readonly #originalDueMs = new WeakMap<WillRecord, number>();
   /** The wills in the `waits` state by client id, oldest first. They can outlive their sessions. */
   readonly #due = new Map<string, Set<DueWill>>();
+  /** The wills whose delay has ended. Those of a fleet that lost its network end together. */
+  readonly #delayed: BoundedTasks<Session>;
   #state: 'open' | 'closed' = 'open';
 
   constructor(deps: WillPublisherDeps) {
     this.#deps = deps;
+    this.#delayed = new BoundedTasks(deps.clock);
     this.#refusals = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
@@ -120,7 +124,7 @@ export class WillPublisher {
    * have already passed. If the will is due now, resolves after the first attempt. `onDone` is called if the will
    * completes later.
    */
-  async connectionLost(session: Session, elapsedMs: number, onDone: () => void): Promise<void> {
+  async connectionLost(session: Session, elapsedMs: number, onDone: () => Promise<void>): Promise<void> {
     const delayMs = delayMsOf(session);
     if (delayMs <= Math.max(0, elapsedMs)) {
       await this.publish(session, onDone);
@@ -132,7 +136,10 @@ export class WillPublisher {
     const dueMs = clock.now() + delayMs - elapsedMs;
     const publish = () => {
       session.willTimer = undefined;
-      void notifyWhenDone(this.publish(session, onDone), onDone);
+      if (this.#delayed.isFull) this.#markWaiting(session);
+      this.#delayed.run(session, async () => {
+        if ((await this.publish(session, onDone)) === 'gone') await onDone();
+      });
     };
     session.willTimer = clock.setTimer(dueMs - clock.now(), () => {
       if (isLate(clock, dueMs)) session.willTimer = clock.setTimer(READING_MS, publish);
@@ -159,10 +166,21 @@ export class WillPublisher {
     this.#originalDueMs.set(session.will, Math.floor(this.#deps.clock.wallTime() - agoMs) + delayMsOf(session));
   }
 
-  /** Cancels the will delay timer, because the client has reconnected or sent DISCONNECT. */
+  /** Records that a will is due now, but waits for others. */
+  #markWaiting({ will }: Session): void {
+    if (will === undefined) return;
+    this.#untried.delete(will);
+    if (!this.#originalDueMs.has(will)) this.#originalDueMs.set(will, this.#deps.clock.wallTime());
+  }
+
+  /**
+   * Cancels the will delay timer, because the client has reconnected or sent DISCONNECT. If the delay has already
+   * ended, the will stops waiting for others instead.
+   */
   cancelDelay(session: Session): void {
     session.willTimer?.cancel();
     session.willTimer = undefined;
+    void this.#delayed.withdraw(session)?.();
   }
 
   /** Stops retrying. From now on a due will gets one attempt, and the next startup publishes the rest. */
@@ -170,6 +188,7 @@ export class WillPublisher {
     this.#state = 'closed';
     for (const timer of this.#retries) timer.cancel();
     this.#retries.clear();
+    this.#delayed.clear();
   }
 
   discard(session: Session): void {

@@ -6,13 +6,12 @@
 import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { forEachTimeSliced, TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { BoundedTasks } from '../../limits/bounded-tasks.js';
 import { isLate, READING_MS } from '../../limits/process-pause-detection.js';
 import type { Session } from './session.js';
 import { remainingMs, type SessionExpiryDeps } from './session-expiry.js';
 
 const LAST_MS = 3_600_000;
-/** A fleet that went offline together expires together. This many sessions take a few milliseconds. */
-const EXPIRIES_PER_TURN = 64;
 
 /** How far NTP may step back a clock that has drifted. */
 const CLOCK_BACK_MS_MAX = 10_000;
@@ -25,21 +24,21 @@ export interface ExpiringSession {
 
 export class ExpiryTimers<Expiring extends ExpiringSession> {
   readonly #clock: Clock;
-  readonly #onDue: (session: Expiring) => void;
+  readonly #onDue: (session: Expiring) => Promise<void>;
   readonly #review: TimeSlicedLoop<Expiring>;
-  /** The sessions that are due, and wait for a later event-loop iteration. */
-  readonly #due = new Set<Expiring>();
-  #expiredThisTurn = 0;
+  /** A fleet that went offline together expires together. */
+  readonly #expiries: BoundedTasks<Expiring>;
   #nextReview: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
-  /** `onDue` may be called for a session whose client has reconnected. */
+  /** `onDue` may be called for a session whose client has reconnected. It must not reject. */
   constructor(
     clock: Clock,
-    parts: { readonly sessions: () => Iterable<Expiring>; readonly onDue: (session: Expiring) => void },
+    parts: { readonly sessions: () => Iterable<Expiring>; readonly onDue: (session: Expiring) => Promise<void> },
   ) {
     this.#clock = clock;
     this.#onDue = parts.onDue;
+    this.#expiries = new BoundedTasks(clock);
     this.#review = new TimeSlicedLoop(clock, { items: parts.sessions, visit: (session) => this.#arm(session) });
   }
 
@@ -55,7 +54,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
 
   cancel(session: Expiring): void {
     session.expiryTimer?.cancel();
-    this.#due.delete(session);
+    this.#expiries.withdraw(session);
     session.expiresAtMs = undefined;
   }
 
@@ -84,21 +83,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   }
 
   #expire(session: Expiring): void {
-    if (this.#expiredThisTurn === EXPIRIES_PER_TURN) {
-      this.#due.add(session);
-      return;
-    }
-    if (this.#expiredThisTurn++ === 0) this.#clock.setImmediate(() => this.#nextTurn());
-    this.#onDue(session);
-  }
-
-  #nextTurn(): void {
-    this.#expiredThisTurn = 0;
-    for (const session of this.#due) {
-      this.#due.delete(session);
-      this.#expire(session);
-      if (this.#expiredThisTurn === EXPIRIES_PER_TURN) return;
-    }
+    this.#expiries.run(session, () => this.#onDue(session));
   }
 }
 
