@@ -80,9 +80,30 @@ describe('RetainedTrie', () => {
     );
     const wide = new RetainedTrie<number>();
     for (let i = 999; i >= 0; i--) wide.set(`${i}/x`, i);
-    wide.set('999/y', 1000); // after the first sorted batch
+    wide.set('999/y', 1000);
     const only = { filter: '+/y', after: undefined, limit: 1, isWanted: () => true };
     expect(await firstTopics(wide.root, only, timeSlices)).toEqual([1000]);
+  });
+
+  it('yields while it lists topics that are not wanted', async () => {
+    const trie = new RetainedTrie<number>();
+    for (let i = 0; i < 1000; i++) trie.set(`fleet/${i}/state`, i);
+    let nowMs = 0;
+    let turnAtMs = 0;
+    let longestMs = 0;
+    const setImmediate = (callback: () => void) =>
+      systemClock.setImmediate(() => {
+        turnAtMs = nowMs;
+        callback();
+      });
+    const clock = Object.assign(Object.create(systemClock), { now: () => nowMs, setImmediate });
+    const isWanted = () => {
+      longestMs = Math.max(longestMs, ++nowMs - turnAtMs);
+      return false;
+    };
+    const query = { filter: 'fleet/+/state', after: undefined, limit: 1, isWanted };
+    expect(await firstTopics(trie.root, query, new SharedTimeSlice(clock))).toEqual([]);
+    expect([nowMs, longestMs < 40]).toEqual([1000, true]);
   });
 
   it('respects the page limits', () => {
