@@ -42,9 +42,22 @@ describe('A delayed PUBLISH', () => {
     for (let n = 0; n < 10; n++) await broker.broker.publish({ topicName: `$delayed/5/${n}`, payload, qos: 1 });
     using read = jest.spyOn(DelayedStore.prototype, 'read');
     const readsAtDelivery: number[] = [];
-    broker.broker.subscribe('+', () => void readsAtDelivery.push(read.mock.calls.length));
+    broker.broker.subscribe('+', () => void readsAtDelivery.push(read.mock.calls.flat(2).length));
     await broker.advance('6s');
     expect(readsAtDelivery).toEqual([...Array(8).fill(8), 10, 10]);
+  });
+
+  it('shares its read with the others that are due, however they are scattered over the log', async () => {
+    await using broker = await start();
+    const numbers = Array.from({ length: 600 }, (_, n) => n);
+    const publish = (n: number) => broker.broker.publish({ topicName: `$delayed/${9 - (n % 3)}/t`, payload: `${n}` });
+    await Promise.all([...numbers.map(publish), broker.idle()]);
+    using read = jest.spyOn(broker.storage, 'read');
+    const got: number[] = [];
+    broker.broker.subscribe('t', ({ payload }) => void got.push(Number(payload)));
+    await broker.advance('10s');
+    expect(got).toEqual([2, 1, 0].flatMap((rest) => numbers.filter((n) => n % 3 === rest)));
+    expect(read.mock.calls.filter(([shard]) => shard.endsWith('/delayed')).length).toBeLessThan(10);
   });
 
   it('uses the disk reserve when it is due, because nothing else frees its space', async () => {

@@ -83,6 +83,15 @@ it('gives a new queue the defaults of work(), and changes only the given options
   expect(await options()).toEqual({ filter: 'mail/#', inflightMax: 2, retryDelayMs: 1000 });
 });
 
+it('shares the reads of retried dead letters, and keeps their order', async () => {
+  await start();
+  await fail(jobs(300));
+  await done(queues().retry('q', 'all'));
+  const read = jest.spyOn(test.storage, 'read');
+  expect(await succeed()).toEqual(jobs(300));
+  expect(read.mock.calls.filter(([shard]) => shard.endsWith('/dead-letters')).length).toBeLessThan(30);
+});
+
 it('lists by page and by topic, also while dead letters are dismissed', async () => {
   await start();
   await fail(jobs(5));

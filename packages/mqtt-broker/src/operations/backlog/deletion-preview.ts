@@ -215,8 +215,10 @@ export class DeletionPreview {
     const unchecked = [...delayedStore.entries()];
     let messages = 0;
     while (unchecked.length > 0 && log.clock.now() < deadlineMs) {
-      const batch = await Promise.all(unchecked.splice(-DELAYED_READS_MAX).map((entry) => delayedStore.read(entry)));
-      messages += batch.filter((one) => typeof one === 'object' && isRevoked(one)).length;
+      for (const read of await delayedStore.read(unchecked.splice(-DELAYED_READS_MAX))) {
+        if (read.status === 'rejected') throw read.reason;
+        if (typeof read.value === 'object' && isRevoked(read.value)) messages++;
+      }
       await nextTurn(log.clock);
     }
     return { messages, unchecked: unchecked.length };

@@ -56,7 +56,13 @@ import type { PublishPath } from '../publish/publish-path.js';
 import { delayedProducerId } from '../publish/reserve-priority.js';
 import { StorageCharge } from '../publish/storage-quota.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
+import {
+  acceptorOf,
+  type DelayedEntry,
+  type DelayedRead,
+  type DelayedStore,
+  type PublishedMark,
+} from './delayed-store.js';
 import { TopicRetryQueue } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps extends AttemptDeps {
@@ -91,11 +97,9 @@ interface LateRetained {
   readonly retainedAtMs: number;
 }
 
-type Read = Awaited<ReturnType<DelayedStore['read']>>;
-
 interface Due {
   readonly entry: DelayedEntry;
-  readonly read: PromiseSettledResult<Read>;
+  readonly read: PromiseSettledResult<DelayedRead>;
 }
 
 /** The limits of a batch: enough for a group commit, but small enough to bound memory use. */
@@ -387,7 +391,7 @@ export class DelayedPublisher {
       const due = taken.filter((entry) => !this.#retryQueue.takes(entry));
       const sharesTopic = new Set(due.map(({ topicHash }) => topicHash)).size < due.length;
       const pace = sharesTopic && (await this.#mayLackSpace(due)) ? 'serial' : 'concurrent';
-      const read = await Promise.allSettled(due.map((entry) => store.read(entry)));
+      const read = await store.read(due);
       const diskFull = read.some(needsSpaceFirst) ? await this.#deps.retained.diskFullError() : undefined;
       const nowMs = clock.wallTime();
       // Clients of other brokers may have retained a message on the topic since the due time. Wait for those writes, so
@@ -462,7 +466,7 @@ export class DelayedPublisher {
   }
 
   /** Publishes a due message and deletes it. Safe to retry after any failure. */
-  async #fire(entry: DelayedEntry, read: Read): Promise<void> {
+  async #fire(entry: DelayedEntry, read: DelayedRead): Promise<void> {
     const { publishPath, stats, clock, tenant } = this.#deps;
     if (read === 'gone' && this.#duty !== undefined) return; // already published; keep its mark
     const message = typeof read === 'object' ? read : undefined;
@@ -599,12 +603,12 @@ function isQoS0({ read }: Due): boolean {
 }
 
 /** A QoS 0 message is deleted first and not retried. A full disk would accept that deletion, but not retain the message. */
-function needsSpaceFirst(read: PromiseSettledResult<Read>): boolean {
+function needsSpaceFirst(read: PromiseSettledResult<DelayedRead>): boolean {
   const message = retainedIn(read);
   return message?.qos === 0 && message.payload.length > 0;
 }
 
 /** Returns the message if its RETAIN flag is set. */
-function retainedIn(read: PromiseSettledResult<Read>): StoredMessage | undefined {
+function retainedIn(read: PromiseSettledResult<DelayedRead>): StoredMessage | undefined {
   return read.status === 'fulfilled' && typeof read.value === 'object' && read.value.retain ? read.value : undefined;
 }

@@ -14,12 +14,13 @@
 //     due ones.
 
 import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import { rebased } from '@robustmq/stdx/clock';
 import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
-import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapter';
+import type { ShardDescription, ShardId } from '@robustmq/storage-adapter';
 import type { BackpressureGate } from '../../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import type { Message } from '../../protocol/message.js';
@@ -31,8 +32,8 @@ import {
 } from '../../storage/log/compacted-shard-cache.js';
 import { encodePublishedMark, offsetOfPublished } from '../../storage/log/delayed-publish-marker.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
+import { type IndexedPayload, readIndexedRecords } from '../../storage/log/read-indexed-records.js';
 import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../../storage/log/stored-message.js';
-import { readRecords } from '../../storage/losses/read-skipping-lost-records.js';
 
 /** The index entry of a pending message. */
 export interface DelayedEntry {
@@ -52,6 +53,9 @@ export interface PublishedMark {
   /** The epoch of the broker that accepted the message. */
   readonly acceptedBy: number;
 }
+
+/** `gone`: a later record has replaced the message. */
+export type DelayedRead = StoredMessage | 'gone' | 'unreadable';
 
 type Waiting = Pick<DelayedEntry, 'dueAtMs' | 'topicHash'>;
 
@@ -209,12 +213,12 @@ export class DelayedStore {
     for (const entry of new Set([...this.#waiting.values(), ...this.#heap])) entry.dueAtMs += byMs;
   }
 
-  /** The number of pending messages, including in-flight appends. */
   /** The messages that are not published yet. */
   entries(): Iterable<DelayedEntry> {
     return this.#waiting.values();
   }
 
+  /** The number of pending messages, including in-flight appends. */
   get size(): number {
     return this.#messages;
   }
@@ -311,15 +315,19 @@ export class DelayedStore {
     this.#deps.losses.messagesLost({ shard: this.id, from: offset, to: offset + 1 });
   }
 
-  /** Reads a message. Returns `gone` if a later record has replaced it. Errors: StorageError. */
-  async read({ offset }: DelayedEntry): Promise<StoredMessage | 'gone' | 'unreadable'> {
-    const from = offset as Offset; // entries come from offsets
-    const { records, isLost } = await readRecords(this.#deps, this.id, { from, maxRecords: 1, maxBytes: 1 });
-    if (isLost) return 'unreadable';
-    const [record] = records;
-    if (record?.offset !== offset) return 'gone';
+  /** Returns a result for each entry, in the same order. A rejection has a StorageError. */
+  async read(entries: readonly DelayedEntry[]): Promise<PromiseSettledResult<DelayedRead>[]> {
+    const results = await readIndexedRecords(this.#deps, this.id, entries);
+    return results.map((result, i) =>
+      result.status === 'rejected' ? result : { ...result, value: this.#decode(at(entries, i), result.value) },
+    );
+  }
+
+  #decode({ offset }: DelayedEntry, payload: IndexedPayload): DelayedRead {
+    if (payload === 'lost') return 'unreadable';
+    if (payload === 'gone') return payload;
     try {
-      return new StoredMessage(record.payload);
+      return new StoredMessage(payload);
     } catch (error) {
       this.#onUnreadable(offset, errorMessage(error));
       return 'unreadable';

@@ -10,6 +10,7 @@ import type { ShareBacklog } from '../dispatch/share-backlog.js';
 import type { ShareDispatcher } from '../dispatch/share-dispatcher.js';
 import type { Reread } from '../jobs/group-message.js';
 import type { DeadLetterShard, LetterEntry } from './dead-letter-shard.js';
+import type { FailedMessage } from './group-dead-letter.js';
 
 export interface DeadLetterRetrierDeps {
   readonly shard: DeadLetterShard;
@@ -36,6 +37,9 @@ export class DeadLetterRetrier {
   readonly #deps: DeadLetterRetrierDeps;
   readonly #events: RetrierEvents;
   readonly #queues = new Map<string, HandedOver>();
+  /** The entries of `#nextRead`, which has not begun. */
+  readonly #wanted: LetterEntry[] = [];
+  #nextRead: Promise<Map<LetterEntry, FailedMessage>> | undefined;
 
   constructor(deps: DeadLetterRetrierDeps, events: RetrierEvents) {
     this.#deps = deps;
@@ -92,9 +96,15 @@ export class DeadLetterRetrier {
     }
   }
 
+  /** The calls that a queue makes together, before it awaits any, share their reads. */
   async #read(entry: LetterEntry): Promise<Reread> {
+    this.#wanted.push(entry);
+    this.#nextRead ??= Promise.resolve().then(() => {
+      this.#nextRead = undefined;
+      return this.#deps.shard.read(this.#wanted.splice(0));
+    });
     try {
-      const failed = (await this.#deps.shard.read([entry])).get(entry);
+      const failed = (await this.#nextRead).get(entry);
       return failed === undefined ? 'absent' : new OutgoingMessage(failed.message, 0, 'chunk');
     } catch (error) {
       this.#events.onReadFailed(error);

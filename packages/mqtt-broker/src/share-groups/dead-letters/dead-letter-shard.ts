@@ -7,7 +7,8 @@
 // The first dead letter creates the shard. Any broker may append, and the order of the log decides between concurrent
 // changes. The index therefore changes only by reading the log, also for this broker's own appends.
 
-import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import { at } from '@robustmq/stdx/at';
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
@@ -20,6 +21,7 @@ import {
   type StoredRecord,
 } from '@robustmq/storage-adapter';
 import type { Message } from '../../protocol/message.js';
+import { readIndexedRecords } from '../../storage/log/read-indexed-records.js';
 import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
 import type { DataLossReporter } from '../../storage/losses/data-loss-reporter.js';
 import { readRecords } from '../../storage/losses/read-skipping-lost-records.js';
@@ -60,7 +62,6 @@ const RESERVED_LETTERS = 1000;
 /** The estimated memory of an entry, without its topic and publisher. */
 const ENTRY_BYTES = 320;
 const LOAD_PAGE = { maxRecords: 1024, maxBytes: MiB } as const;
-const READ_PAGE = { recordsMax: 256, maxBytes: 256 * KiB } as const;
 /** An index that is older may have missed a tombstone, which storage keeps for a day. */
 const INDEX_AGE_MS_MAX = 3_600_000;
 const TOMBSTONE = Buffer.alloc(0);
@@ -152,19 +153,10 @@ export class DeadLetterShard {
   /** Omits the entries that storage has lost, or has removed since they were indexed. */
   async read(entries: readonly LetterEntry[]): Promise<Map<LetterEntry, FailedMessage>> {
     const found = new Map<LetterEntry, FailedMessage>();
-    const last = Math.max(...entries.map(({ offset }) => offset));
-    let page: readonly StoredRecord[] = [];
-    for (const entry of entries) {
-      const find = () => page.find(({ offset }) => offset === entry.offset);
-      if (find() === undefined) {
-        const maxRecords = Math.min(READ_PAGE.recordsMax, last + 1 - entry.offset);
-        const options = { from: parseOffset(entry.offset), maxRecords, maxBytes: READ_PAGE.maxBytes };
-        page = (await readRecords(this.#deps, this.#id, options)).records;
-      }
-      const record = find();
-      // The copy keeps a dead letter from holding its whole page in memory.
-      const failed = record && parseDeadLetter(new StoredMessage(Buffer.from(record.payload)));
-      if (failed !== undefined) found.set(entry, failed);
+    for (const [i, result] of (await readIndexedRecords(this.#deps, this.#id, entries)).entries()) {
+      if (result.status === 'rejected') throw result.reason;
+      const failed = typeof result.value === 'string' ? undefined : parseDeadLetter(new StoredMessage(result.value));
+      if (failed !== undefined) found.set(at(entries, i), failed);
     }
     return found;
   }

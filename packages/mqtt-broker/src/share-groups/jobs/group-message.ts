@@ -20,8 +20,9 @@ export interface StoredLetter extends ShareMessage {
   readonly id: string;
   /** Changes each time that the job is given up. */
   readonly offset: number;
+  readonly bytes: number;
   readonly publishedAtMs: number;
-  /** Never rejects. */
+  /** Calls that are made together share their reads. Never rejects. */
   read(): Promise<Reread>;
 }
 

@@ -46,7 +46,7 @@ export class RetrySchedule {
   readonly #heap = new BinaryHeap<GroupMessage>(isDueBefore);
   readonly #keys = new Map<string, BlockedKey>();
   readonly #ready: GroupMessage[] = [];
-  #reading: GroupMessage | undefined;
+  #reading: readonly GroupMessage[] = [];
   #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
   #isClosed = false;
 
@@ -64,7 +64,7 @@ export class RetrySchedule {
 
   /** Whether messages have lost their key, so that a newer one could pass them. */
   get isReordering(): boolean {
-    return (this.#ready[0] ?? this.#reading ?? this.#heap.peek())?.dueMs === FIRST;
+    return (this.#ready[0] ?? this.#reading[0] ?? this.#heap.peek())?.dueMs === FIRST;
   }
 
   get #nextDue(): GroupMessage | undefined {
@@ -75,7 +75,7 @@ export class RetrySchedule {
   /** Yields all messages, in no particular order. */
   *items(): Generator<GroupMessage> {
     yield* this.#ready;
-    if (this.#reading !== undefined) yield this.#reading;
+    yield* this.#reading;
     yield* this.#heap;
     for (const { followers = [] } of this.#keys.values()) yield* followers;
   }
@@ -113,7 +113,7 @@ export class RetrySchedule {
 
   /** Starts to read the due messages, once the earlier ones are taken. */
   prepare(): void {
-    if (this.#reading === undefined && !this.hasReady && this.#nextDue !== undefined) void this.#read();
+    if (this.#reading.length === 0 && !this.hasReady && this.#nextDue !== undefined) void this.#read();
   }
 
   /** Takes a message that is due and loaded. */
@@ -146,7 +146,7 @@ export class RetrySchedule {
     const followers = blocked.flatMap((key) => [...(key.followers ?? [])]);
     for (const item of [...followers, ...blocked.map(({ head }) => head)]) item.blockedKey = undefined;
     this.#keys.clear();
-    if (this.#reading !== undefined) this.#reading.dueMs = FIRST;
+    for (const item of this.#reading) item.dueMs = FIRST;
     this.#reschedule([...this.#ready.splice(0), ...this.#heap, ...followers], FIRST);
   }
 
@@ -169,28 +169,46 @@ export class RetrySchedule {
 
   async #read(): Promise<void> {
     const { clock, reload, wake } = this.#deps;
-    let bytes = 0;
-    for (let count = 0; count < READY_MAX.messages && bytes < READY_MAX.bytes; count++) {
-      const item = this.#nextDue && this.#heap.shift();
-      if (item === undefined) break;
-      this.#reading = item;
-      const outcome = await (item.isLoaded ? 'loaded' : reload(item));
+    const room = { ...READY_MAX };
+    for (let first = this.#nextDue; first !== undefined && room.messages > 0 && room.bytes > 0; first = this.#nextDue) {
+      const { dueMs } = first;
+      const items = this.#takeDue(room);
+      this.#reading = items;
+      const outcomes = await Promise.all(items.map((item) => (item.isLoaded ? 'loaded' : reload(item))));
+      const hasFailed = outcomes.includes('failed');
+      if (hasFailed && !this.#isClosed) await pause(clock, REREAD_MS);
       if (this.#isClosed) return;
-      if (outcome === 'gone') this.#count(item, -1);
-      else if (outcome === 'failed') {
-        await pause(clock, REREAD_MS);
-        if (item.dueMs !== FIRST) item.dueMs = clock.now(); // the messages of other shards may be readable
-        if (!this.#isClosed) this.#heap.push(item);
-        break;
-      } else {
-        bytes += item.message.heldBytes;
-        this.#ready.push(item);
+      const haveLostKeys = first.dueMs !== dueMs;
+      room.messages -= items.length;
+      for (const [i, item] of items.entries()) {
+        if (outcomes[i] === 'gone') this.#count(item, -1);
+        else if (outcomes[i] === 'failed' || haveLostKeys) {
+          if (item.dueMs !== FIRST) item.dueMs = clock.now(); // the messages of other shards may be readable
+          this.#heap.push(item);
+        } else {
+          room.bytes -= item.message.heldBytes;
+          this.#ready.push(item);
+        }
       }
+      if (hasFailed) break;
     }
-    this.#reading = undefined;
-    if (this.#isClosed) return;
+    this.#reading = [];
     this.#arm(() => {});
     wake();
+  }
+
+  /** Takes one due message, or consecutive dead letters, which share their reads. Only their size is known in advance. */
+  #takeDue(room: typeof READY_MAX): GroupMessage[] {
+    const items: GroupMessage[] = [];
+    let bytes = 0;
+    for (let next = this.#nextDue; next !== undefined; next = this.#nextDue) {
+      const isFull = items.length === room.messages || bytes >= room.bytes;
+      if (isFull || (items.length > 0 && next.letter === undefined)) break;
+      this.#heap.shift();
+      items.push(next);
+      bytes += next.letter?.bytes ?? room.bytes;
+    }
+    return items;
   }
 
   #push(item: GroupMessage): void {
