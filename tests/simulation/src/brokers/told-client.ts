@@ -37,7 +37,7 @@ export interface ToldConnect {
   /** Resumes the existing session. */
   readonly resumes?: boolean;
   /** Retained at QoS 1 when its connection is lost. */
-  readonly will?: Pick<ToldMessage, 'topic' | 'payload'>;
+  readonly will?: Pick<ToldMessage, 'topic' | 'payload'> & { readonly delaySeconds?: number };
   /** Checked before CONNECT is sent, because dialing can outlast the broker's process. */
   readonly isAbandoned?: () => boolean;
   readonly username?: string;
@@ -104,7 +104,7 @@ export class ToldClient {
           payload: Buffer.from(will.payload),
           qos: 1,
           retain: true,
-          properties: undefined,
+          properties: will.delaySeconds === undefined ? undefined : { willDelayInterval: will.delaySeconds },
         },
         username: connect.username,
         password: connect.password === undefined ? undefined : Buffer.from(connect.password),

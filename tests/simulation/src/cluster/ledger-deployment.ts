@@ -23,7 +23,7 @@ import type { Nemesis } from './nemesis.js';
 import { BACKUP_PATH } from './operator.js';
 import type { SimProcess } from './runtime/machine.js';
 
-type StartBroker = (options: BrokerOptions, deps: StartBrokerDeps) => Promise<RunningBroker>;
+export type StartBroker = (options: BrokerOptions, deps: StartBrokerDeps) => Promise<RunningBroker>;
 
 interface ServerBroker extends Process {
   readonly meta: MetaClient;

@@ -6,6 +6,7 @@ import { FAULT_TOLERANCE } from './fault-tolerance.js';
 import { JOINING } from './joining.js';
 import { LEDGERS } from './ledger.js';
 import { MACHINE_FAILURE } from './machine-failure.js';
+import { MASS_EXPIRY } from './mass-expiry.js';
 import { NODE_FAULTS } from './node-faults.js';
 import { PARTITIONS } from './partitions.js';
 import { PAUSED_BROKER } from './paused-broker.js';
@@ -29,4 +30,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...BACKUP,
   ...LEDGERS,
   ...REMOTE_WORKERS,
+  ...MASS_EXPIRY,
 };
