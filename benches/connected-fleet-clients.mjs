@@ -1,16 +1,25 @@
-// The MQTT 3.1.1 clients of connected-fleet.bench.ts. Each program answers the questions of its parent.
+// The MQTT 3.1.1 clients of connected-fleet.ts. Each program answers the questions of its parent.
 //
-//   node connected-fleet-clients.mjs PORT observers
-//   node connected-fleet-clients.mjs PORT patient|impatient PART FIRST COUNT
+//   node connected-fleet-clients.mjs PORTS CERTIFICATE observers
+//   node connected-fleet-clients.mjs PORTS CERTIFICATE patient|impatient PART FIRST COUNT
+import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setPriority } from 'node:os';
+import tls from 'node:tls';
 
-const [port, role, ...share] = process.argv.slice(2);
+const [portList, certificate, role, ...share] = process.argv.slice(2);
+const ports = portList.split(',').map(Number);
+const secureContext = certificate && tls.createSecureContext({ ca: readFileSync(certificate), ecdhCurve: 'X25519' });
 const [CONNACK, PUBLISH, PUBACK, SUBACK] = [2, 3, 4, 9];
 const CONNECT_TIMEOUT_MS = 10_000;
 const TICK_MS = 50;
 const BIRTH_ID = 65_534;
 const SUBSCRIBE_ID = 65_535;
+
+function dial(port, localAddress) {
+  const socket = connect({ port, host: '127.0.0.1', localAddress, noDelay: true });
+  return secureContext ? tls.connect({ socket, secureContext, servername: 'localhost' }) : socket;
+}
 
 const word = (value) => Buffer.from([value >> 8, value & 255]);
 const text = (value) => Buffer.concat([word(value.length), Buffer.from(value)]);
@@ -62,9 +71,13 @@ function runDevices(part, first, count) {
   const idOf = (number) => `device-${((number * 2_654_435_761) >>> 0).toString(16)}`; // in no order
   const devices = Array.from({ length: count }, (_, i) => ({ id: idOf(first + i), sent: 0, backoff: 0.5 }));
 
-  function attempt(device) {
+  /** A device tries the nodes in random order until one accepts its socket, as a load balancer would. */
+  function attempt(device, untried = ports) {
+    const port = untried[Math.floor(Math.random() * untried.length)];
     const localAddress = `127.0.${part + 1}.${1 + Math.floor(Math.random() * 200)}`; // one address has too few ports
-    const socket = connect({ port, host: '127.0.0.1', localAddress, noDelay: true });
+    const socket = dial(port, localAddress);
+    let isDown = false;
+    socket.on('error', ({ code }) => (isDown = code === 'ECONNREFUSED'));
     const deadline = setTimeout(() => socket.destroy(), CONNECT_TIMEOUT_MS);
     const publishBirth = () => socket.write(publishPacket(`state/${device.id}`, BIRTH_ID, 'online', { retain: true }));
     const onConnack = ([isResumed, code]) => {
@@ -98,6 +111,8 @@ function runDevices(part, first, count) {
     });
     socket.on('close', () => {
       clearTimeout(deadline);
+      const others = untried.filter((other) => other !== port);
+      if (isDown && others.length > 0) return attempt(device, others);
       if (device.socket) totals.ready--;
       device.backoff = device.socket || role === 'impatient' ? 1 : Math.min(8, 2 * device.backoff);
       device.socket = undefined;
@@ -123,7 +138,7 @@ function runDevices(part, first, count) {
 function observe(id, filters, onMessage) {
   const client = {};
   const attempt = () => {
-    const socket = connect({ port, host: '127.0.0.1', noDelay: true });
+    const socket = dial(ports.at(-1));
     const deadline = setTimeout(() => socket.destroy(), CONNECT_TIMEOUT_MS);
     const ping = setInterval(() => socket.write(packet(0xc0)), 20_000);
     const onPacket = (type, [isResumed, code]) => {

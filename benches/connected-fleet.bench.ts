@@ -1,31 +1,13 @@
 // Takes one node with 100,000 connected devices through the events of a fleet's life. RESULTS.md describes the load.
 
-import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Broker, robustmq } from './brokers.js';
-import { poll, stop } from './processes.js';
+import { Fleet, processesOf, ROWS, STEP_MS_MAX, until } from './connected-fleet.js';
+import { stop } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, type Report } from './section.js';
 
-const ROWS = {
-  seconds: { title: 'Seconds' },
-  main: { title: 'CPU seconds of the main process' },
-  listeners: { title: 'CPU seconds of the listener processes' },
-  wait: { title: 'Longest wait of a connected client, s' },
-  memory: { title: 'Peak resident memory of all processes, MiB' },
-};
-/** Within a limit of 20,000 open files. */
-const DEVICES_PER_PROGRAM = 17_000;
 const PROCESSES = 8;
-const STEP_MS_MAX = 300_000;
-const SAMPLE_MS = 250;
-const TICKS_PER_SECOND = 100;
-const PAGES_PER_MIB = 256;
-
-type Patience = 'patient' | 'impatient';
-type Total = 'ready' | 'refused' | 'commands' | 'sessionsLost';
 
 export async function run({ quick, scenarios }: BenchContext): Promise<Report> {
   const samples = new Samples(ROWS, 1);
@@ -35,23 +17,22 @@ export async function run({ quick, scenarios }: BenchContext): Promise<Report> {
     if (scenarios?.includes(patience) === false) continue;
     const measure = async () => {
       const broker = await Broker.start({ ...robustmq(settings), usesAllCores: true });
-      await using fleet = new Fleet(broker, devices, samples);
+      await using _server = { [Symbol.asyncDispose]: () => broker.remove() };
+      await using fleet = new Fleet({ servers: [broker], ports: [broker.port] }, devices, samples);
       await fleet.connect(patience);
-      if (patience === 'patient') await liveThrough(fleet, quick);
+      if (patience === 'patient') await liveThrough(fleet, broker, quick);
       await fleet.checkDelivery();
+      if ((await fleet.total('refused')) > 0) throw new Error('devices got an error in CONNACK');
     };
     await attempt(`${patience} devices`, measure, 5 * STEP_MS_MAX);
   }
   return { markdown: samples.byContender('Step') };
 }
 
-async function liveThrough(fleet: Fleet, quick: boolean): Promise<void> {
-  const { broker, devices } = fleet;
+async function liveThrough(fleet: Fleet, broker: Broker, quick: boolean): Promise<void> {
+  const { devices } = fleet;
   await fleet.step('A steady minute', () => sleep(quick ? 1000 : 60_000));
-  await fleet.step('One command to all', async () => {
-    await fleet.observe('command');
-    await until('the command', async () => (await fleet.total('commands')) === devices);
-  });
+  await fleet.step('One command to all', () => fleet.command());
   await fleet.step('A listener process is killed, and its devices return', async () => {
     for (const pid of processesOf(broker).slice(-1)) process.kill(pid, 'SIGKILL');
     await fleet.untilReturned();
@@ -69,141 +50,4 @@ async function liveThrough(fleet: Fleet, quick: boolean): Promise<void> {
   const restart = () => broker.restart().then(() => fleet.untilReturned());
   await fleet.step('Restart, until all have returned', restart, 'stops');
   await fleet.step('The same after `kill -9`', () => stop(broker.process).then(restart), 'stops');
-}
-
-const until = (what: string, isDone: () => Promise<boolean>) => poll(what, isDone, SAMPLE_MS, STEP_MS_MAX);
-
-/** A server with its clients, which are in connected-fleet-clients.mjs. */
-class Fleet implements AsyncDisposable {
-  readonly broker: Broker;
-  readonly devices: number;
-  readonly #samples: Samples<keyof typeof ROWS>;
-  readonly #observers: ChildProcess;
-  readonly #programs: ChildProcess[] = [];
-  readonly #usage: Usage;
-
-  constructor(broker: Broker, devices: number, samples: Samples<keyof typeof ROWS>) {
-    this.broker = broker;
-    this.devices = devices;
-    this.#samples = samples;
-    this.#observers = this.#fork('observers');
-    this.#usage = new Usage(broker);
-  }
-
-  #fork(...args: readonly (string | number)[]): ChildProcess {
-    return fork('benches/connected-fleet-clients.mjs', [this.broker.port, ...args].map(String));
-  }
-
-  async connect(patience: Patience): Promise<void> {
-    await until('the observers', () => this.observe('isReady'));
-    const each = Math.ceil(this.devices / Math.ceil(this.devices / DEVICES_PER_PROGRAM));
-    await this.step(`All connect for the first time, ${patience}`, () => {
-      for (let first = 0; first < this.devices; first += each)
-        this.#programs.push(this.#fork(patience, first / each, first, Math.min(each, this.devices - first)));
-      return this.untilReturned();
-    });
-  }
-
-  /** While the server `stops`, no client is connected, so none waits. */
-  async step(name: string, action: () => Promise<unknown>, server: 'runs' | 'stops' = 'runs'): Promise<void> {
-    this.#usage.take();
-    await this.observe('takeWaitMs');
-    const startMs = performance.now();
-    await action();
-    const { main, listeners, peakMib } = this.#usage.take();
-    const record = this.#samples.recorder(name, 0);
-    record('seconds', (performance.now() - startMs) / 1000);
-    record('main', main);
-    record('listeners', listeners);
-    if (server === 'runs') record('wait', (await this.observe<number>('takeWaitMs')) / 1000);
-    record('memory', peakMib);
-  }
-
-  observe<Answer>(question: string, argument?: unknown): Promise<Answer> {
-    return ask(this.#observers, question, argument);
-  }
-
-  async total(name: Total): Promise<number> {
-    const all = await Promise.all(this.#programs.map((program) => ask<Record<Total, number>>(program, 'totals')));
-    return all.reduce((sum, totals) => sum + totals[name], 0);
-  }
-
-  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
-    for (const program of this.#programs) program.kill(signal);
-  }
-
-  async untilReturned(): Promise<void> {
-    await until('a disconnect', async () => (await this.total('ready')) < this.devices);
-    await until('all devices', async () => (await this.total('ready')) === this.devices && this.observe('isReady'));
-  }
-
-  async checkDelivery(): Promise<void> {
-    const acknowledged = (await Promise.all(this.#programs.map((one) => ask<string[]>(one, 'acknowledged')))).flat();
-    await until('the state of every device', async () => (await this.observe('offline')) === 0);
-    await until('every acknowledged message', async () => (await this.observe('missing', acknowledged)) === 0);
-    if ((await this.total('sessionsLost')) > 0) throw new Error('sessions were lost');
-    if ((await this.total('refused')) > 0) throw new Error('devices got an error in CONNACK');
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#usage.close();
-    await Promise.all([this.#observers, ...this.#programs].map((program) => stop(program)));
-    await this.broker.remove();
-  }
-}
-
-async function ask<Answer>(program: ChildProcess, question: string, argument?: unknown): Promise<Answer> {
-  program.send({ question, argument });
-  return (await once(program, 'message'))[0];
-}
-
-/** Returns the main process, and then its listener processes. */
-function processesOf({ process: { pid = 0 } }: Broker): number[] {
-  const children = readProc(`${pid}/task/${pid}/children`)?.split(' ').filter(Boolean).map(Number);
-  return children === undefined ? [] : [pid, ...children];
-}
-
-function readProc(path: string): string | undefined {
-  try {
-    return readFileSync(`/proc/${path}`, 'utf8');
-  } catch {
-    return undefined; // the process has exited
-  }
-}
-
-/** Samples the CPU time and memory of a server's processes, so that those that exit still count. */
-class Usage {
-  readonly #broker: Broker;
-  readonly #timer = setInterval(() => this.#sample(), SAMPLE_MS);
-  readonly #cpuSeconds = new Map<number, number>();
-  #used = { main: 0, listeners: 0, peakMib: 0 };
-
-  constructor(broker: Broker) {
-    this.#broker = broker;
-  }
-
-  /** Returns the usage since the last call. */
-  take(): { readonly main: number; readonly listeners: number; readonly peakMib: number } {
-    this.#sample();
-    const used = this.#used;
-    this.#used = { main: 0, listeners: 0, peakMib: 0 };
-    return used;
-  }
-
-  close(): void {
-    clearInterval(this.#timer);
-  }
-
-  #sample(): void {
-    let pages = 0;
-    for (const [i, pid] of processesOf(this.#broker).entries()) {
-      const fields = readProc(`${pid}/stat`)?.split(') ')[1]?.split(' ');
-      if (fields === undefined) continue;
-      const seconds = (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND; // utime and stime, see proc(5)
-      this.#used[i === 0 ? 'main' : 'listeners'] += seconds - (this.#cpuSeconds.get(pid) ?? 0);
-      this.#cpuSeconds.set(pid, seconds);
-      pages += Number(fields[21]);
-    }
-    this.#used.peakMib = Math.max(this.#used.peakMib, pages / PAGES_PER_MIB);
-  }
 }

@@ -44,9 +44,10 @@ export class Samples<Key extends string> {
 
   /** Formats a table with one line per contender. */
   byContender(heading: string): string {
-    const rows = [...this.#rows.keys()];
-    const lines = [...this.#values.keys()].map((name) => [name, ...rows.map((row) => this.#range(name, row))]);
-    return table([heading, ...[...this.#rows.values()].map(({ title }) => title)], lines);
+    const names = [...this.#values.keys()];
+    const rows = [...this.#rows].filter(([row]) => names.some((name) => this.#range(name, row)));
+    const lines = names.map((name) => [name, ...rows.map(([row]) => this.#range(name, row))]);
+    return table([heading, ...rows.map(([, { title }]) => title)], lines);
   }
 
   /** Formats the comparison with the earlier build. Returns an empty string if no such build took part. */
