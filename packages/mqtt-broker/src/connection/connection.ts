@@ -25,7 +25,7 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { PayloadWait } from '../limits/payload-wait.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
-import { Deadline, TICK_MS, TimerWheel } from '../limits/timer-wheel.js';
+import { Deadline, TimerWheel } from '../limits/timer-wheel.js';
 import type { WriteBufferOwner } from '../network/buffers/connection-write-buffer.js';
 import { ConnectionWriteBuffer } from '../network/buffers/connection-write-buffer.js';
 import { closedBecause } from '../network/transport/connection-closed-error.js';
@@ -134,8 +134,6 @@ export class Connection
   declare loginPermissions?: string | undefined;
   /** Whether the client has asked to be told that its unanswered messages were not stored. */
   declare resendsUnstored?: true;
-  declare bridgeSinceMs?: number;
-  declare bridgeBytes?: number;
   /** Whether this connection has created a session that its client will resume. */
   declare beginsSession?: true;
   /** Set while a planned disconnect waits for storage, and once nothing is left to answer. */
@@ -283,10 +281,6 @@ export class Connection
     return this.#packets.isPaused;
   }
 
-  get silentMs(): number {
-    return this.isPaused ? 0 : (this.#deps.timerWheel.tick - this.#lastSeen) * TICK_MS;
-  }
-
   resumed(): void {
     this.#lastSeen = this.#deps.timerWheel.tick; // the client may have sent data while reading was paused
   }
@@ -356,7 +350,6 @@ export class Connection
   onBytes(chunk: Buffer): void {
     this.#lastSeen = this.#deps.timerWheel.tick;
     this.#deps.counters.bytesReceived += chunk.length;
-    if (this.bridgeSinceMs !== undefined) this.bridgeBytes = (this.bridgeBytes ?? 0) + chunk.length;
     if (this.#state.phase === 'closing') return; // discard input so that the final output can still be delivered
     this.#packets.push(chunk);
   }
@@ -557,7 +550,6 @@ export class Connection
     this.profile = wireProfile(packet);
     this.requestedSessionExpiry = requestedExpiry(packet);
     this.cleanStart = packet.cleanStart;
-    if (packet.bridge) this.bridgeSinceMs = this.#deps.clock.wallTime();
     if (hasUserProperty(packet.properties, PUBLISHER_PROPERTY)) this.resendsUnstored = true;
     this.revocationGeneration = this.#deps.revocations?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;

@@ -92,50 +92,22 @@ describe('The bridge flag', () => {
     ]);
   });
 
-  it.each([
-    [4, ['earlier']],
-    [5, []],
-  ] as const)(
-    'returns the retained messages of earlier connections, unlike No Local: version %i',
-    async (version, expected) => {
-      await using broker = await TestBroker.start({ meta: createMemoryMeta() });
-      const connectAndRetain = async (topicName: string) => {
-        const client = await broker.connect({ version, bridge: version === 4, clientId: 'site', keepAlive: 60 });
-        await broker.advance('1s');
-        client.publish({ topicName, payload: 'on', qos: 1, retain: true });
-        await client.receive('puback');
-        return client;
-      };
-      await connectAndRetain('earlier');
-      const client = await connectAndRetain('current');
-      await client.subscribe('#', { noLocal: version === 5 });
-      client.publish({ topicName: 'live', payload: 'on', retain: true });
-      await broker.idle();
-      await broker.advance('5s');
-      expect(client.take()).toMatchObject(expected.map((topicName) => ({ topicName, retain: true })));
-    },
-  );
-
-  it.each([5, 50])('returns no retained message that is replaced or deleted behind a backlog of %i', async (count) => {
+  it.each([4, 5] as const)('never returns own retained messages, like No Local: version %i', async (version) => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
-    const connect = () => broker.connect({ version: 4, bridge: true, clientId: 'site', keepAlive: 60 });
-    let client = await connect();
-    const sendSlowly = async (topicName: string, payload: string) => {
-      client.publish({ topicName, payload, retain: true });
-      await broker.idle();
-      await broker.advance('2s');
+    const connectAndRetain = async (topicName: string) => {
+      const client = await broker.connect({ version, bridge: version === 4, clientId: 'site', keepAlive: 0 });
+      await broker.advance('1s');
+      client.publish({ topicName, payload: 'on', qos: 1, retain: true });
+      await client.receive('puback');
+      return client;
     };
-    for (const topicName of ['changed', 'deleted', 'lost']) await sendSlowly(topicName, 'old');
+    await connectAndRetain('earlier'); // the site may have changed it since, and dropped the change
     await broker.broker.publish({ topicName: 'central', payload: 'on', retain: true });
-    client = await connect();
-    await client.subscribe('#');
-    for (let n = 0; n < count; n++) await sendSlowly('backlog', 'x'.repeat(2000));
-    if (count === 50) await broker.advance('10s'); // TCP retransmits
-    await sendSlowly('changed', 'new');
-    await sendSlowly('deleted', '');
-    expect(client.take()).toMatchObject([{ topicName: 'central' }]);
-    for (let n = 0; n < 25; n++) await sendSlowly('live', `${n}`);
-    expect(client.take()).toMatchObject([{ topicName: 'lost' }]);
+    const client = await connectAndRetain('current');
+    await client.subscribe('#', { noLocal: version === 5 });
+    await broker.idle();
+    await broker.advance('11m');
+    expect(client.take()).toMatchObject([{ topicName: 'central', retain: true }]);
   });
 
   it('does not change shared subscriptions', async () => {

@@ -8,8 +8,6 @@
 //     live message, so it gets the topic's current message.
 //   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
 //     It is sent if the replacement fails.
-//   - A client with the bridge flag gets its own messages of earlier connections, because it may have restarted without
-//     them. They are deferred until it has sent its backlog, or they would overwrite what it has changed meanwhile.
 //   - While live messages wait for the read (held-messages.ts), the subscriber has no replacement yet. It gets the
 //     topic's oldest known value since the SUBSCRIBE, so that no topic is missing and no value goes back.
 //   - If a live message without the RETAIN flag stops waiting, its topic is sent ahead of it, and the read skips it.
@@ -22,14 +20,11 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import { extraTransferMs } from '@robustmq/stdx/internal/transfer-time';
-import { pause } from '@robustmq/stdx/pause';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
 import { sendPublish } from '../../sessions/delivery/send-publish.js';
-import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
 import type { RetainedStore } from './retained-store.js';
@@ -75,12 +70,9 @@ const termsOf = ({ record: { qos, identifier } }: ActiveSubscription): Subscript
 });
 
 /**
- * MQTT does not mark the end of a bridge's backlog. It is assumed after a pause in its input, or after `usualMs`. Both
- * grow with that input, because a slow link needs time for it, and stalls while TCP retransmits.
+ * Whether No Local applies to a message. A bridge is no exception, although it may have lost its own values: it may
+ * instead have newer ones that its full queue has dropped, and nothing tells the two apart.
  */
-const BRIDGE_BACKLOG = { pauseMs: 3000, stallMs: 30_000, usualMs: 60_000, longestMs: 600_000, pollMs: 500 } as const;
-
-/** Whether No Local applies to a message. */
 const isOwn = ({ clientId }: Session, { record }: ActiveSubscription, message: Pick<StoredMessage, 'publisherId'>) =>
   record.noLocal && message.publisherId === clientId;
 
@@ -106,7 +98,7 @@ interface Reading {
   at: number;
   /** `later`: all remaining messages are being replaced. */
   rest: 'more' | 'done' | 'later';
-  /** Matches that were deferred because a newer message was replacing them, or the backlog of a bridge may do so. */
+  /** Matches that were deferred because a newer message was replacing them. */
   replaced: Buffer[];
   /** Whether the page was read in an earlier event-loop iteration. */
   waited: boolean;
@@ -189,8 +181,6 @@ export class PagedRetainedDelivery {
   /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
   readonly #ahead = new WeakMap<ActiveSubscription, SentAhead>();
-  /** The connections with the bridge flag that have sent their backlog. */
-  readonly #caughtUp = new WeakSet<SessionPort>();
   #turns: 'none' | 'coming' = 'none';
   /** What is left of TURN_BYTES for the current page. */
   #turnBytes = 0;
@@ -426,8 +416,6 @@ export class PagedRetainedDelivery {
   async #scheduleCheck(session: Session, readings: Readings, reading: Reading): Promise<void> {
     reading.rest = 'later';
     readings.set(reading);
-    const { openPort: port } = session;
-    if (port?.bridgeSinceMs !== undefined) await this.#awaitBacklog(port, () => readings.isDeferred(reading));
     if ((await this.#deps.retained.allKnown()) === 'closed') return;
     if (this.#readings.get(session)?.isDeferred(reading) !== true) return; // the subscription was removed
     reading.page = reading.replaced;
@@ -437,16 +425,6 @@ export class PagedRetainedDelivery {
     reading.rest = 'done';
     readings.set(reading);
     this.resume(session);
-  }
-
-  async #awaitBacklog(port: SessionPort, isWanted: () => boolean): Promise<void> {
-    const { pauseMs, stallMs, usualMs, longestMs, pollMs } = BRIDGE_BACKLOG;
-    for (let waitedMs = 0; !this.#caughtUp.has(port) && !port.isLeaving && isWanted(); waitedMs += pollMs) {
-      const extraMs = extraTransferMs(port.bridgeBytes ?? 0);
-      const hasPaused = (port.silentMs ?? 0) >= Math.min(pauseMs + extraMs, stallMs);
-      if (hasPaused || waitedMs >= Math.min(usualMs + extraMs, longestMs)) this.#caughtUp.add(port);
-      else await pause(this.#deps.clock, pollMs);
-    }
   }
 
   #sendPage(session: Session, reading: Reading, budget: Budget): 'through' | 'blocked' {
@@ -505,18 +483,10 @@ export class PagedRetainedDelivery {
     if (retained.isBeingReplaced(topicName) && held?.holdsAllChanges !== true) replaced.push(stored.bytes);
     else if (retained.expiryOf(stored) <= nowMs)
       retained.expire(stored); // [MQTT-3.3.2-5]
-    else {
-      const due = isOwn(session, subscription, stored) ? this.#whenToReturn(session, stored) : 'now';
-      if (due === 'now')
-        return this.#send(session, terms, new OutgoingMessage(stored, expiryNow(this.#deps.clock, stored), 'own'));
-      if (due === 'later') replaced.push(stored.bytes);
-    }
+    else if (isOwn(session, subscription, stored))
+      return 'done'; // [MQTT-3.8.3-3]
+    else return this.#send(session, terms, new OutgoingMessage(stored, expiryNow(this.#deps.clock, stored), 'own'));
     return 'done';
-  }
-
-  #whenToReturn({ openPort: port }: Session, { publishedAtMs }: StoredMessage): 'now' | 'later' | 'never' {
-    if (port?.bridgeSinceMs === undefined || publishedAtMs > port.bridgeSinceMs) return 'never'; // [MQTT-3.8.3-3]
-    return this.#caughtUp.has(port) ? 'now' : 'later';
   }
 
   #send(session: Session, terms: SubscriptionGrant, message: OutgoingMessage): 'done' | 'blocked' {

@@ -53,12 +53,6 @@ export interface SessionPort extends ClientIdentity {
   readonly maximumPacketSize: number;
   /** Whether the client cannot handle a message with several Subscription Identifiers. Default: false. */
   readonly takesSingleIdentifier?: boolean;
-  /** @internal The time of the CONNECT, if it had the bridge flag of MQTT 3. */
-  readonly bridgeSinceMs?: number;
-  /** @internal The bytes that such a client has sent since then. */
-  readonly bridgeBytes?: number;
-  /** @internal For how long the client has sent nothing. It is 0 while reading is paused. */
-  readonly silentMs?: number;
   /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
   readonly aliases: OutboundAliases | undefined;
   /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */
