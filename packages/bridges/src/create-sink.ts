@@ -111,7 +111,7 @@ export function createSink(
   if (settings.password !== undefined) url.password = encodeURIComponent(password);
   if (targetOf(first) === 'web server')
     return new WebhookSink({ url: url.href, batch, concurrency, headers, ...tls }, clock);
-  return new PostgresSink({ url: url.href, table, columns, reader, ...tls });
+  return new PostgresSink({ url: url.href, table, columns, reader, ...tls }, clock);
 }
 
 function kafkaAddress(url: string): Address {

@@ -3,6 +3,7 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
 import { hash32 } from '@robustmq/stdx/hash32';
+import { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -250,6 +251,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const diagnosis = new DisconnectDiagnosis(clock, { isStateRetained: options.sendsRetained });
   const retained: RetainedHistory = { record: undefined, attempts: new RetainedAttempts() };
   const qos0 = new QoS0Budget();
+  const allowance = new TransferAllowance();
   let history = { ...newHistory(), retained };
   const refused = new RateLimitedLog(clock, logger, { level: 'warn' });
   const onRejected = (topic: string, why: string) =>
@@ -299,6 +301,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
       const session = {
         clock,
         history,
+        allowance,
         onRejected,
         onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) =>
           broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages),

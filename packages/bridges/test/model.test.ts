@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { runBacklogHistory } from './backlog-history.js';
 import { runChangeHistory } from './change-history.js';
+import { runFailoverHistory } from './failover-history.js';
 import { runHistory } from './history.js';
 
 it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
@@ -23,6 +24,14 @@ it.each(Array.from({ length: 14 }, (_, n) => n + 1))(
   'backlog %i drains at the speed of its target',
   async (seed) => {
     expect(await runBacklogHistory(seed)).toBe(undefined);
+  },
+  60_000,
+);
+
+it.each(Array.from({ length: 9 }, (_, n) => n + 1))(
+  'failover %i takes only the ordinary timeout, despite large messages',
+  async (seed) => {
+    expect(await runFailoverHistory(seed)).toBe(undefined);
   },
   60_000,
 );

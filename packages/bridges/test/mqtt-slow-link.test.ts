@@ -1,6 +1,7 @@
 import { Duplex } from 'node:stream';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import type { BridgeSettings } from '../src/index.js';
+import { PoisonDetector } from '../src/mqtt/poison-messages.js';
 import { TwoBrokers, taken } from './two-brokers.js';
 
 /** It takes 150 s on the link. */
@@ -44,27 +45,67 @@ async function startOnSlowLink(two: TwoBrokers, settings: Partial<BridgeSettings
 }
 
 it.each([
-  ['up', 1, 'live'],
-  ['up', 0, 'live'],
-  ['up', 1, 'queued'],
-  ['down', 1, 'live'],
-  ['down', 1, 'queued'],
-] as const)('a large message gets the time that it needs: %s, QoS %i, %s', async (way, qos, when) => {
+  ['up', 1, 'live', 2],
+  ['up', 0, 'live', 1],
+  ['up', 1, 'queued', 2],
+  ['down', 1, 'live', 1],
+  ['down', 1, 'queued', 1],
+] as const)(
+  'a large message gets the time that it needs: %s, QoS %i, %s, in attempt %i',
+  async (way, qos, when, attempts) => {
+    await using two = await TwoBrokers.start();
+    const [source, target] = way === 'up' ? [two.edge, two.cloud] : [two.cloud, two.edge];
+    const reader = await target.connect({ keepAlive: 0 });
+    await reader.subscribe(`${way}/large`);
+    const link = await startOnSlowLink(two);
+    if (when === 'queued') link.connections.pop()?.destroy();
+    await source.broker.publish({ topicName: `${way}/large`, payload: LARGE, qos });
+    await two.edge.broker.publish({ topicName: 'up/small', payload: 'alarm', qos: 1 });
+    await two.advance(100_000 + attempts * 100_000);
+    expect([taken(reader).length, link.connections.length, two.bridge.state.kind]).toEqual([1, attempts, 'connected']);
+  },
+);
+
+it.each([
+  [1, 2],
+  [0, 1],
+])('a backlog of large messages with max_qos = %i needs %i connections', async (max_qos, connections) => {
   await using two = await TwoBrokers.start();
-  const [source, target] = way === 'up' ? [two.edge, two.cloud] : [two.cloud, two.edge];
-  const reader = await target.connect({ keepAlive: 0 });
-  await reader.subscribe(`${way}/large`);
+  const reader = await two.cloud.connect({ keepAlive: 0 });
+  await reader.subscribe('up/#');
+  const link = await startOnSlowLink(two, { max_qos });
+  for (let n = 0; n < 4; n++) await two.edge.broker.publish({ topicName: 'up/large', payload: LARGE, qos: 1 });
+  await two.advance(750_000);
+  expect([taken(reader).length, link.connections.length]).toEqual([4, connections]);
+});
+
+it('the extra time survives a reconnect and a smaller message that is quick', async () => {
+  await using two = await TwoBrokers.start();
   const link = await startOnSlowLink(two);
-  if (when === 'queued') link.connections.pop()?.destroy();
-  await source.broker.publish({ topicName: `${way}/large`, payload: LARGE, qos });
-  await two.edge.broker.publish({ topicName: 'up/small', payload: 'alarm', qos: 1 });
-  await two.advance(200_000);
-  expect([taken(reader).length, link.connections.length, two.bridge.state.kind]).toEqual([1, 1, 'connected']);
+  const upload = async (payload: Buffer, ms: number) => {
+    await two.edge.broker.publish({ topicName: 'up/large', payload, qos: 1 });
+    await two.advance(ms);
+  };
+  await upload(LARGE, 300_000);
+  await upload(Buffer.alloc(20_000), 20_000);
+  link.connections.pop()?.destroy();
+  await upload(LARGE, 200_000);
+  expect([two.bridge.stats.sent, link.connections.length]).toEqual([3, 2]);
+  expect(two.logged.join()).toContain('it is resent with more time');
+});
+
+it('an attempt without the extra time counts against no message', async () => {
+  await using two = await TwoBrokers.start();
+  using onDisconnect = jest.spyOn(PoisonDetector.prototype, 'onDisconnect');
+  const link = await startOnSlowLink(two, { keep_alive_seconds: 10 });
+  await two.edge.broker.publish({ topicName: 'up/large', payload: LARGE, qos: 1 });
+  await two.advance(20_000);
+  expect([link.connections[0]?.destroyed, onDisconnect.mock.calls]).toEqual([true, []]);
 });
 
 it.each([
   ['many small messages', 300, 1024, 90_000],
-  ['a large message', 1, 116 * 1024, 240_000],
+  ['a large message', 1, 116 * 1024, 90_000],
 ])('a dead link is detected with %s in flight', async (_, count, bytes, withinMs) => {
   await using two = await TwoBrokers.start();
   const link = await startOnSlowLink(two);

@@ -5,8 +5,11 @@ import { rootCertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { covers } from '@robustmq/mqtt-broker/client';
+import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { Client } from 'pg';
 import { hasPostgres, PostgresServer } from '../../storage-adapter/test/postgres-server.js';
 import { SilentWay, skipAloud, until } from '../../storage-adapter/test/servers.js';
 import { BridgeError, prepareQueues } from '../src/index.js';
@@ -24,8 +27,11 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
 (hasPostgres ? describe : describe.skip)('PostgreSQL as a target', () => {
   let server: PostgresServer;
   const sinks: PostgresSink[] = [];
-  const sinkTo = (more = {}) => {
-    const sink = new PostgresSink({ url: server.url, table: 'readings', columns, reader: 'edge/history', ...more });
+  const sinkTo = (more = {}, clock: Clock = systemClock) => {
+    const sink = new PostgresSink(
+      { url: server.url, table: 'readings', columns, reader: 'edge/history', ...more },
+      clock,
+    );
     sinks.push(sink);
     return sink;
   };
@@ -69,7 +75,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
   it.each([
     [60_000, ''],
     [600_000, '?query_timeout=600000'],
-  ])('extends a timeout of %i ms for a large row, but not for many small ones', async (ms, parameters) => {
+  ])('extends the timeout of `pg`, %i ms, for a large row, but not for many small ones', async (ms, parameters) => {
     const sink = sinkTo({ url: server.url + parameters, columns: { ...columns, note: `\${payload}` } });
     using timers = jest.spyOn(globalThis, 'setTimeout');
     const longestMs = () => Math.max(...timers.mock.calls.map(([, delayMs = 0]) => delayMs));
@@ -80,6 +86,34 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const invalid = sinkMessage(JSON.stringify({ room: { celsius: 9999 }, log: 'x'.repeat(20_000) }));
     expect(await write(sink, [invalid])).toEqual(new Map([[0, expect.stringContaining('check constraint')]]));
     expect(await rows()).toEqual([{ rows: 1001 }]);
+  });
+
+  it('gives a large row extra time after a timeout or at QoS 0, until one as large is quick', async () => {
+    const clock = new ManualClock();
+    const sink = sinkTo({ columns: { time: columns.time, note: `\${payload}` } }, clock);
+    const allowance = new TransferAllowance();
+    const work = { signal: new AbortController().signal, allowance, storeRejected: async () => {} };
+    const insert = (more = {}) =>
+      sink.write([sinkMessage('x'.repeat(100_000), more)], work).then(() => 'inserted', String);
+    const holder = new Client(server.url);
+    await holder.connect();
+    const insertSlowly = async (more = {}) => {
+      await holder.query('BEGIN; LOCK readings');
+      const outcome = insert(more);
+      await until(async () => clock.pendingTimers > 0);
+      await clock.advanceAndSettle(60_000);
+      await holder.query('COMMIT');
+      return await outcome;
+    };
+    try {
+      expect(await insertSlowly({ isQos0: true })).toBe('inserted');
+      expect(await insertSlowly()).toContain('within 60 s');
+      expect([await insertSlowly(), await insertSlowly(), await insert()]).toEqual(Array(3).fill('inserted'));
+      expect(await insertSlowly()).toContain('within 60 s');
+      expect(await rows()).toEqual([{ rows: 4 }]);
+    } finally {
+      await holder.end();
+    }
   });
 
   it('converts Unix times by their number of digits, and rejects other numbers', async () => {
@@ -128,7 +162,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const sink = sinkTo();
     // The bridge cannot store the dead letters.
     const storeRejected = () => Promise.reject(new BridgeError('REFUSED', 'all is refused'));
-    const work = { signal: new AbortController().signal, storeRejected };
+    const work = { signal: new AbortController().signal, allowance: new TransferAllowance(), storeRejected };
     await expect(sink.write(batch, work)).rejects.toMatchObject({ code: 'REFUSED' });
     expect([await rows(), await sink.resumeOffset('sensors/#')]).toEqual([[{ rows: 0 }], undefined]);
     expect(await write(sink, batch)).toEqual(refused);

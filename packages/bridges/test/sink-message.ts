@@ -1,3 +1,4 @@
+import { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { Sink, SinkMessage } from '../src/index.js';
 
 /** Creates a message for a sink. */
@@ -22,7 +23,11 @@ export async function attempt(
   signal: AbortSignal = new AbortController().signal,
 ) {
   const refused: [number, string][] = [];
-  const deferred = await sink.write(batch, { signal, storeRejected: async (some) => void refused.push(...some) });
+  const deferred = await sink.write(batch, {
+    signal,
+    allowance: new TransferAllowance(),
+    storeRejected: async (some) => void refused.push(...some),
+  });
   return { refused, deferred: [...(deferred ?? [])] };
 }
 

@@ -123,10 +123,10 @@ export function webhookTarget(clock: Clock, service: Service, options: Partial<W
 }
 
 /** Has the topic `all`. */
-export function kafkaTarget(clock: Clock, link: Uplink, kafka: MemoryKafka): Target {
+export function kafkaTarget(clock: Clock, link: Uplink, kafka: MemoryKafka, dialKafka = kafka.dial): Target {
   kafka.topics.set('all', 3);
   const dial = async () => {
-    const far = await kafka.dial();
+    const far = await dialKafka();
     const closed = new AbortController();
     const near = new Duplex({
       read: () => {},

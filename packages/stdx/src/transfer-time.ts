@@ -9,3 +9,26 @@ export const SMALL_TRANSFER_BYTES: number = 16 * 1024;
 export function extraTransferMs(bytes: number): number {
   return Math.ceil(Math.max(0, bytes - SMALL_TRANSFER_BYTES) / BYTES_PER_SECOND_MIN) * 1000;
 }
+
+/**
+ * Whether large messages get the extra time. A link counts as fast until one of them times out, so that a dead peer is
+ * detected within the ordinary timeout. It must outlive the connection, or a backlog would lose an attempt per message.
+ */
+export class TransferAllowance {
+  /** The largest message that has timed out since the link was last fast. */
+  #timedOutBytes: number | undefined;
+
+  get isGranted(): boolean {
+    return this.#timedOutBytes !== undefined;
+  }
+
+  /** A large message has exceeded the ordinary timeout. */
+  onTimeout(bytes: number): void {
+    this.#timedOutBytes = Math.max(bytes, this.#timedOutBytes ?? 0);
+  }
+
+  /** A large message has arrived within the ordinary timeout. */
+  onTimelyArrival(bytes: number): void {
+    if (bytes >= (this.#timedOutBytes ?? 0)) this.#timedOutBytes = undefined;
+  }
+}

@@ -3,6 +3,7 @@
 // written.
 
 import type { Properties } from '@robustmq/mqtt-broker/client';
+import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { ReadStream } from './stream-reader-interface.js';
 
 export interface SinkMessage {
@@ -30,10 +31,14 @@ export interface SinkMessage {
   readonly storedAtMs?: number | undefined;
   /** Whether the message may have been sent to the target before. */
   readonly isRepeated?: boolean;
+  /** Whether the message is lost if the session ends, because the broker does not queue it. */
+  readonly isQos0?: boolean;
 }
 
 export interface SinkWork {
   readonly signal: AbortSignal;
+  /** Whether large messages get extra time. The sink reports their timeouts and arrivals to it. */
+  readonly allowance: TransferAllowance;
   /**
    * Stores rejected messages as dead letters. The map has the rejection reason for each batch index. A sink with
    * checkpoints must call this before it commits a checkpoint. If the call throws, the batch fails and no message
@@ -67,6 +72,8 @@ export interface Deferral {
   readonly cause?: 'timeout' | 'throttled' | 'inconclusive' | undefined;
   /** Whether the sink keeps the message in a request that it repeats unchanged, however small the next batch is. */
   readonly isBuffered?: boolean;
+  /** Whether a large message has timed out without its extra time, which counts against no message. */
+  readonly isCutShort?: boolean;
 }
 
 /** Deferrals by batch index. */

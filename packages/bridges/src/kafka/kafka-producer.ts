@@ -8,14 +8,15 @@
 import { encodeRecordBatch, isTopicName, type KafkaRecord, type ProducerId } from '@robustmq/kafka-wire';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
+import { extraTransferMs, SMALL_TRANSFER_BYTES, type TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { pause } from '@robustmq/stdx/pause';
-import type { Deferral } from '../contract/sink-interface.js';
+import type { Deferral, SinkWork } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { DUPLICATE, describeTopicError, needsNewProducer, rejectionReason, UNKNOWN_TOPIC } from './error-codes.js';
 import type { KafkaCluster } from './kafka-cluster.js';
 import { ClosedByServer, TimedOut } from './kafka-connection.js';
 import { partitionOf } from './partitioner.js';
+import { PRODUCE_TIMEOUT_MS } from './requests.js';
 import type { TopicMetadata } from './topic-metadata.js';
 
 type Outcome =
@@ -97,7 +98,10 @@ export class KafkaProducer {
   }
 
   /** Sets the outcome of each record. A deferred record may be written by a later call. Errors: REFUSED. */
-  async write(records: readonly Outgoing[], signal: AbortSignal): Promise<void> {
+  async write(
+    records: readonly Outgoing[],
+    { signal, allowance }: Pick<SinkWork, 'signal' | 'allowance'>,
+  ): Promise<void> {
     const open = records.filter(isOpen);
     for (const record of open) record.outcome = undefined;
     try {
@@ -109,7 +113,7 @@ export class KafkaProducer {
         if (leader === undefined) this.#onError(partition, missing.get(partition.topic) ?? UNKNOWN_TOPIC);
         else if (byLeader.get(leader)?.push(partition) === undefined) byLeader.set(leader, [partition]);
       }
-      const shared = { producer, signal, leaders: byLeader.size };
+      const shared = { producer, signal, allowance, leaders: byLeader.size };
       await Promise.all([...byLeader].map(([leader, some]) => this.#drain(leader, some, shared)));
     } catch (error) {
       const why = unreachedMessage(error);
@@ -165,8 +169,14 @@ export class KafkaProducer {
     {
       producer,
       signal,
+      allowance,
       leaders,
-    }: { readonly producer: ProducerId; readonly signal: AbortSignal; readonly leaders: number },
+    }: {
+      readonly producer: ProducerId;
+      readonly signal: AbortSignal;
+      readonly allowance: TransferAllowance;
+      readonly leaders: number;
+    },
   ): Promise<void> {
     let left = partitions;
     while (left.length > 0) {
@@ -178,18 +188,22 @@ export class KafkaProducer {
       }
       if (afterMs > 0) await pause(this.#clock, afterMs, signal);
       const sent = inOneRequest(left);
+      const largeBytes = largeRecordBytes(sent);
+      const startedMs = this.#clock.now();
       try {
         const codes = await this.#cluster.send(
           leader,
           sent.map((partition) => encode(partition, producer)),
-          extraMsFor(sent, leaders),
+          extraMsFor(sent, { leaders, isAllowed: largeBytes > 0 && allowance.isGranted }),
         );
+        if (largeBytes > 0 && this.#clock.now() - startedMs < PRODUCE_TIMEOUT_MS) allowance.onTimelyArrival(largeBytes);
         const again = sent.filter((partition, index) => this.#onResponse(partition, at(codes, index)) === 'continue');
         left = [...left.slice(sent.length), ...again.filter(({ batches }) => batches.length > 0)];
       } catch (error) {
         const why = unreachedMessage(error);
         if (error instanceof ClosedByServer) this.#onClosed(at(sent, 0));
         const cause = error instanceof TimedOut ? 'timeout' : undefined;
+        if (largeBytes > 0 && cause === 'timeout') allowance.onTimeout(largeBytes);
         for (const partition of left) {
           for (const batch of partition.batches) batch.hasTimedOut ||= cause === 'timeout';
           this.#topics.expire(partition.topic);
@@ -288,15 +302,24 @@ function inOneRequest(partitions: readonly Partition[]): readonly Partition[] {
   return count < 0 ? partitions : partitions.slice(0, Math.max(1, count));
 }
 
+/** The size of the largest record in the next batches of the partitions, or 0 if all are small. */
+function largeRecordBytes(partitions: readonly Partition[]): number {
+  let largest = 0;
+  for (const { batches } of partitions)
+    for (const { bytes } of at(batches, 0).records) largest = Math.max(largest, bytes);
+  return largest > SMALL_TRANSFER_BYTES ? largest : 0;
+}
+
 /**
- * The time for the size of a request that shares the link with those to other leaders. Small records get it only after
- * a timeout: a dead broker must be detected quickly, but a batch that was sent cannot be split.
+ * The time for the size of a request that shares the link with those to other leaders. A batch that has timed out gets
+ * it even if its records are small, because a batch that was sent cannot be split.
  */
-function extraMsFor(partitions: readonly Partition[], leaders: number): number {
+function extraMsFor(
+  partitions: readonly Partition[],
+  { leaders, isAllowed }: { readonly leaders: number; readonly isAllowed: boolean },
+): number {
   const sent = partitions.map(({ batches }) => at(batches, 0));
-  const needsTime = sent.some(
-    ({ hasTimedOut, records }) => hasTimedOut || records.some(({ bytes }) => bytes > SMALL_TRANSFER_BYTES),
-  );
+  const needsTime = isAllowed || sent.some(({ hasTimedOut }) => hasTimedOut);
   return needsTime ? extraTransferMs(leaders * sent.reduce((sum, { bytes }) => sum + bytes, 0)) : 0;
 }
 

@@ -63,12 +63,12 @@ export class KafkaSink implements Sink {
   }
 
   /** Errors: REFUSED. */
-  async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
+  async write(batch: readonly SinkMessage[], { signal, allowance, storeRejected }: SinkWork): Promise<Deferrals> {
     const end = (): void => this.#cluster.close('the bridge is stopping');
     signal.addEventListener('abort', end, { once: true });
     const records = batch.map((message) => this.#deferred.get(message) ?? outgoingOf(message));
     try {
-      await this.#producer.write(records, signal);
+      await this.#producer.write(records, { signal, allowance });
     } finally {
       signal.removeEventListener('abort', end);
     }

@@ -32,7 +32,7 @@ function requestOf<A extends AnyApi, Answer>(
 ): KafkaRequest<Answer> {
   // A connection has one request in flight, so the correlation id is not needed.
   const frame = encodeRequest(api, { version, correlationId: 0, clientId: 'robustmq' }, body);
-  const timeoutMs = RESPONSE_MS_MAX + (api.key === Produce.key ? REPLICAS_MS_MAX : 0);
+  const timeoutMs = api.key === Produce.key ? PRODUCE_TIMEOUT_MS : RESPONSE_MS_MAX;
   return { frame, timeoutMs, read: (response) => read(decodeResponse(api, version, response)) };
 }
 
@@ -40,6 +40,7 @@ function requestOf<A extends AnyApi, Answer>(
 const ACKS_ALL = -1;
 /** How long the leader waits for those replicas. */
 const REPLICAS_MS_MAX = 20_000;
+export const PRODUCE_TIMEOUT_MS: number = RESPONSE_MS_MAX + REPLICAS_MS_MAX;
 
 export interface Address {
   readonly host: string;

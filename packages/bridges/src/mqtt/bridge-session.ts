@@ -4,6 +4,7 @@
 
 import { type ConnackPacket, clusterNamedIn, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
 import { presetViolation } from '../contract/cloud-broker-limits.js';
@@ -27,12 +28,14 @@ export interface MqttSessionDeps extends Omit<MessageRelayDeps, 'onMisconfigured
   readonly records: QueueRecords;
   readonly history: MessageRelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;
+  readonly allowance: TransferAllowance;
   /** Reports a problem with which the bridge keeps running. The same one may be reported repeatedly. */
   readonly onWarning: (warning: string) => void;
 }
 
 /** The session reconnects if messages are in flight and none is acknowledged for this long, plus their transfer. */
 const STALL_MS = 60_000;
+const CUT_SHORT = ', during the upload of a large message: it is resent with more time, in case the link is slow';
 
 export class MqttSession {
   readonly #options: MqttSessionOptions;
@@ -240,6 +243,7 @@ export class MqttSession {
     if (this.#closedBecause !== undefined) return;
     this.#relay?.onRemoteClosed();
     if (why.code === 'TAKEN_OVER') this.#end(why);
+    else if (this.#remote?.hasCutUploadShort) this.close(`${why.message}${CUT_SHORT}`);
     else {
       const { diagnosis } = this.#deps;
       diagnosis.onDisconnect(this.#remote?.uploadBytes);
@@ -335,7 +339,8 @@ export class MqttSession {
       if (this.#closedBecause !== undefined) return;
       if (!isAwaited()) return this.#watch(relay, remote);
       const why = `the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds`;
-      if (remote.uploadBytes !== undefined)
+      if (remote.hasCutUploadShort) this.close(`${why}${CUT_SHORT}`);
+      else if (remote.uploadBytes !== undefined)
         this.close(`${why} beyond the time allowed for ${remote.uploadBytes} bytes`);
       else this.close(this.#deps.diagnosis.supportsQoS1 ? why : `${why}; ${QOS_ADVICE}`);
     };

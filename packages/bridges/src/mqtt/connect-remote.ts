@@ -9,6 +9,7 @@ import {
   ReasonCode,
 } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import {
   type ClientConnection,
@@ -57,6 +58,7 @@ interface RemoteDeps {
   readonly clock: Clock;
   readonly dial: Dial;
   readonly events: ConnectionEvents;
+  readonly allowance?: TransferAllowance;
 }
 
 /** The maximum number of inbound messages in flight. */
@@ -175,6 +177,7 @@ async function tryConnect(
   const connection = createConnection(stream, variant.version, {
     clock: deps.clock,
     toleratesSlowLink: true,
+    allowance: deps.allowance,
     events: { ...deps.events, onClosed },
   });
   let connack: ConnackPacket;

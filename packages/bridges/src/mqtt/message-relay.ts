@@ -502,7 +502,8 @@ export class MessageRelay {
   /** Handles the loss of the remote connection. */
   onRemoteClosed(): void {
     const { oldest } = this;
-    if (oldest !== undefined && !this.#hasClosed) this.#deps.history.poison.onDisconnect(oldest);
+    if (oldest !== undefined && !this.#hasClosed && !this.#remote.hasCutUploadShort)
+      this.#deps.history.poison.onDisconnect(oldest);
     this.#unconfirmed.abandon();
   }
 

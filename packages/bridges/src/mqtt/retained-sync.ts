@@ -276,7 +276,7 @@ export class RetainedSync {
     states: Iterator<RetainedState | undefined>,
     { stage, size }: { readonly stage: number; readonly size: number },
   ): Promise<boolean> {
-    const { clock, history, diagnosis, signal } = this.#deps;
+    const { clock, history, diagnosis, remote, signal } = this.#deps;
     const batch: RetainedState[] = [];
     let isFirstSent: (() => boolean) | undefined;
     for (let bytes = 0; batch.length < size && bytes < BATCH_BYTES; ) {
@@ -299,7 +299,7 @@ export class RetainedSync {
     if (!signal.aborted) {
       history.attempts.onConfirmed(batch, stage);
       diagnosis.onRetainedConfirmed();
-    } else if (isFirstSent()) history.attempts.onFailed(batch, stage);
+    } else if (isFirstSent() && !remote.hasCutUploadShort) history.attempts.onFailed(batch, stage);
     return true;
   }
 

@@ -1,14 +1,26 @@
 // Inserts rows in a transaction. If the database rejects a batch, bisects it to find the offending rows.
 // https://www.postgresql.org/docs/current/errcodes-appendix.html
 
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
+import { extraTransferMs, SMALL_TRANSFER_BYTES, type TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Client, DatabaseError } from 'pg';
+import { BridgeError } from '../errors.js';
 
 export interface Row {
   /** The index of the message in the batch. */
   readonly index: number;
   readonly json: string;
+}
+
+interface Timing {
+  readonly clock: Clock;
+  /** The client's query timeout. */
+  readonly usualMs: number;
+  readonly allowance: TransferAllowance;
+  /** Whether a large row extends the timeout. */
+  readonly hasExtraTime: boolean;
 }
 
 export interface Rejection {
@@ -31,6 +43,8 @@ const RAISE = 'exec_stmt_raise';
 const ROW_SECURITY = 'ExecWithCheckOptions';
 const NO_PARTITION = 'ExecFindPartition';
 
+export const isLarge = ({ json }: Row): boolean => Buffer.byteLength(json) > SMALL_TRANSFER_BYTES;
+
 export class RowInserter {
   /** Rejected rows by batch index. */
   readonly rejected = new Map<number, Rejection>();
@@ -38,14 +52,13 @@ export class RowInserter {
   lastInserted = -1;
   readonly #client: Client;
   readonly #table: string;
-  readonly #timeoutMs: number;
+  readonly #timing: Timing;
   #triggers: readonly { readonly name: string; readonly routine: string }[] | undefined;
 
-  /** `timeoutMs` is the client's query timeout, which a large row extends. */
-  constructor(client: Client, table: string, timeoutMs: number) {
+  constructor(client: Client, table: string, timing: Timing) {
     this.#client = client;
     this.#table = table;
-    this.#timeoutMs = timeoutMs;
+    this.#timing = timing;
   }
 
   /** Inserts the rows and records the rejected ones. Throws errors that affect all rows. */
@@ -71,7 +84,7 @@ export class RowInserter {
   async #attempt(statement: string, rows: readonly Row[]): Promise<DatabaseError | undefined> {
     await this.#client.query('SAVEPOINT rows');
     try {
-      await sendRows(this.#client, statement, rows, this.#timeoutMs);
+      await sendRows(this.#client, statement, rows, this.#timing);
       return undefined;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
@@ -101,17 +114,26 @@ export class RowInserter {
 }
 
 /** Small rows get no extra time, because the session that follows a timeout starts with a smaller batch. */
-async function sendRows(client: Client, text: string, rows: readonly Row[], usualMs: number): Promise<unknown> {
+async function sendRows(client: Client, text: string, rows: readonly Row[], timing: Timing): Promise<unknown> {
+  const { clock, usualMs, allowance, hasExtraTime } = timing;
   const array = `[${rows.map(({ json }) => json).join(',')}]`;
-  if (rows.every(({ json }) => Buffer.byteLength(json) <= SMALL_TRANSFER_BYTES))
-    return await client.query(text, [array]);
-  const timeoutMs = usualMs + extraTransferMs(Buffer.byteLength(array));
+  const largeSizes = rows.filter(isLarge).map(({ json }) => Buffer.byteLength(json));
+  if (largeSizes.length === 0) return await client.query(text, [array]);
+  const bytes = Math.max(...largeSizes);
   // `pg` 8.11 reads the timeout of a single query only from a Query object.
   const { Query } = await import('pg');
-  return await new Promise((resolve, reject) => {
+  const inserted = new Promise((resolve, reject) => {
     const query = new Query(text, [array], (error, result) => (error ? reject(error) : resolve(result)));
-    client.query(Object.assign(query, { query_timeout: timeoutMs }));
+    client.query(Object.assign(query, { query_timeout: usualMs + extraTransferMs(Buffer.byteLength(array)) }));
   });
+  // The ordinary timeout is measured here, because only its text tells a timeout of `pg` from other errors.
+  if ((await waitAtMost(clock, usualMs, inserted)) === 'done') return allowance.onTimelyArrival(bytes);
+  if (hasExtraTime) return await inserted;
+  allowance.onTimeout(bytes);
+  throw new BridgeError(
+    'UNREACHED',
+    `the database did not insert a row of ${bytes} bytes within ${usualMs / 1000} s: it is resent with more time, in case the link is slow`,
+  );
 }
 
 function isAboutRow({ code = '', routine }: DatabaseError): boolean {

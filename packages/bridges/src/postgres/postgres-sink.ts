@@ -11,6 +11,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import { whyNotLoaded } from '@robustmq/stdx/missing-package';
@@ -23,7 +24,7 @@ import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions } from './connection-options.js';
-import { type Row, RowInserter } from './insert-rows.js';
+import { isLarge, type Row, RowInserter } from './insert-rows.js';
 
 /** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
@@ -64,6 +65,7 @@ interface Progress {
 export class PostgresSink implements Sink {
   readonly batchMax: number = BATCH;
   readonly #options: PostgresOptions;
+  readonly #clock: Clock;
   readonly #columns: ColumnMapping;
   readonly #table: string;
   readonly #columnList: string;
@@ -75,8 +77,9 @@ export class PostgresSink implements Sink {
   #client: Client | undefined;
 
   /** Errors: INVALID_COLUMN. */
-  constructor(options: PostgresOptions) {
+  constructor(options: PostgresOptions, clock: Clock) {
     this.#options = options;
+    this.#clock = clock;
     this.#columns = new ColumnMapping(options.columns);
     const path = options.table.split('.').map(quoted);
     const columns = this.#columns.names.map(quoted).join(', ');
@@ -106,7 +109,10 @@ export class PostgresSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, storeRejected, mayCommit }: SinkWork): Promise<Deferrals> {
+  async write(
+    batch: readonly SinkMessage[],
+    { signal, allowance, storeRejected, mayCommit }: SinkWork,
+  ): Promise<Deferrals> {
     return await this.#withClient(signal, async (client) => {
       const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
       const { streamRows, otherRows, unreadable } = this.#rowsOf(batch, await this.#columnTypes(client));
@@ -114,8 +120,10 @@ export class PostgresSink implements Sink {
       if (filters.size > 0) await this.#verify(client, filters);
       const isNew = (index: number) => !this.#has(at(batch, index));
       // `pg` prefers the timeout in the URL.
-      const timeoutMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
-      const inserter = new RowInserter(client, this.#table, timeoutMs);
+      const usualMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
+      // A timeout ends the session, which would lose a message at QoS 0.
+      const hasExtraTime = allowance.isGranted || otherRows.some((row) => at(batch, row.index).isQos0 && isLarge(row));
+      const inserter = new RowInserter(client, this.#table, { clock: this.#clock, usualMs, allowance, hasExtraTime });
       await inserter.insert(
         this.#insert,
         streamRows.filter(({ index }) => isNew(index)),

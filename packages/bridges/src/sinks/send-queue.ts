@@ -63,7 +63,7 @@ export class SendQueue<Item extends Queued> {
   readonly #retries = new Map<string, Retry<Item>>();
   readonly #window = new CongestionWindow();
   readonly #flights = new Map<readonly Item[], Flight>();
-  /** Batches whose failure is explained by overload. */
+  /** Batches whose failure is explained by overload or a slow link. */
   readonly #excused = new WeakSet<readonly Item[]>();
   readonly #buffered = new WeakSet<Item>();
   #pacer = new RequestPacer();
@@ -173,6 +173,7 @@ export class SendQueue<Item extends Queued> {
       const { cause, afterMs = 0 } = deferral;
       if (cause === 'timeout') this.#onTimeout(batch, flight, nowMs);
       else this.#onThrottled(batch, flight, afterMs, nowMs);
+      if (deferral.isCutShort) this.#excused.add(batch);
       const { count = 0, untilMs = nowMs } = this.#overload ?? {};
       this.#overload = {
         item: at(batch, index),

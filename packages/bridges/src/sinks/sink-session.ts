@@ -10,6 +10,7 @@ import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
 import { ageOf, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
@@ -35,6 +36,7 @@ export interface SinkSessionOptions {
 export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly stats: BridgeStats;
   readonly history: RejectionHistory;
+  readonly allowance: TransferAllowance;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
@@ -285,7 +287,7 @@ export class SinkSession {
   }
 
   async #write(batch: readonly QueuedMessage[]): Promise<void> {
-    const { clock, stats, sink, onStalled } = this.#deps;
+    const { clock, stats, sink, allowance, onStalled } = this.#deps;
     const hold = this.#hold;
     const wasHolding = hold.isActive;
     // A checkpoint must not pass held messages, so this batch only tests whether the target accepts anything.
@@ -308,7 +310,7 @@ export class SinkSession {
       await store([...reasons].filter(([index]) => !isHeld || at(batch, index).packet.qos === 0));
     };
     const messages = batch.map(({ message }) => message);
-    const work = { signal: this.#stop.signal, storeRejected, mayCommit: () => !isHeld };
+    const work = { signal: this.#stop.signal, allowance, storeRejected, mayCommit: () => !isHeld };
     const deferrals = new Map<number, Deferral>((await sink.write(messages, work)) ?? []);
     this.#queue.onResult(batch, deferrals, clock.now());
     const accepted = batch.filter((_, index) => !rejected.has(index) && !deferrals.has(index));
@@ -399,6 +401,7 @@ class RoutedMessage implements SinkMessage {
   readonly shard: number | undefined;
   readonly storedAtMs: number | undefined;
   readonly isRepeated: boolean;
+  readonly isQos0: boolean;
   readonly #from: SourceMessage;
   readonly #clusterId: string;
 
@@ -416,6 +419,7 @@ class RoutedMessage implements SinkMessage {
     this.shard = from.position === undefined ? undefined : Number.parseInt(from.position, 10);
     this.storedAtMs = refusedAtMsOf(message);
     this.isRepeated = message.dup;
+    this.isQos0 = message.qos === 0;
     this.#from = from;
     this.#clusterId = clusterId;
   }

@@ -20,7 +20,7 @@ import { BridgeError } from '../errors.js';
 import { HttpPost, type HttpResponse, NoResponse } from './http-post.js';
 import { batchRequest, singleRequest } from './webhook-body.js';
 
-/** The timeout of a request without a large message. */
+/** The timeout of a request, without the extra time for a large message. */
 const REQUEST_TIMEOUT_MS = 30_000;
 /** The upper limit on a Retry-After delay. */
 const RETRY_AFTER_MS_MAX = 600_000;
@@ -51,7 +51,11 @@ interface Outcomes {
   readonly deferred: Map<number, Deferral>;
 }
 
-class TimedOut extends NoResponse {}
+class TimedOut extends NoResponse {
+  isCutShort = false;
+}
+
+const isSuccess = (status: number): boolean => status >= 200 && status < 300;
 
 export class WebhookSink implements Sink {
   readonly #options: WebhookOptions;
@@ -67,6 +71,8 @@ export class WebhookSink implements Sink {
    * message, this is when its last such request ended.
    */
   readonly #inDoubtSinceMs = new WeakMap<SinkMessage, number>();
+  /** These keep their extra time when the allowance ends, so that a message on which the target hangs is found. */
+  readonly #timedOut = new WeakSet<SinkMessage>();
 
   constructor(
     options: WebhookOptions,
@@ -92,21 +98,21 @@ export class WebhookSink implements Sink {
    * authentication error counts as success. Errors: UNREACHED.
    */
   async check(): Promise<string[]> {
-    const response = await this.#withTimeout(this.#closed.signal, 0, (signal) =>
+    const response = await this.#withTimeout(this.#closed.signal, { largeBytes: 0, hasExtraTime: false }, (signal) =>
       this.#post.head(this.#options.headers, signal),
     );
     if (response instanceof NoResponse) throw new BridgeError('UNREACHED', response.message);
     const { status } = response;
-    if (status >= 200 && status < 300) return ['the service is reachable'];
+    if (isSuccess(status)) return ['the service is reachable'];
     if (status === 401 || status === 407) throw this.#sessionError(response);
     return [`the service is reachable: it responds to HEAD with status ${status}, which may differ for POST`];
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
+  async write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals> {
     const outcomes: Outcomes = { refused: new Map(), deferred: new Map() };
-    await this.#send(batch, { from: 0, outcomes, signal });
-    await storeRejected(outcomes.refused, outcomes.deferred.size);
+    await this.#send(batch, { from: 0, outcomes, work });
+    await work.storeRejected(outcomes.refused, outcomes.deferred.size);
     return outcomes.deferred;
   }
 
@@ -117,12 +123,12 @@ export class WebhookSink implements Sink {
 
   async #send(
     batch: readonly SinkMessage[],
-    state: { readonly from: number; readonly outcomes: Outcomes; readonly signal: AbortSignal },
+    state: { readonly from: number; readonly outcomes: Outcomes; readonly work: SinkWork },
   ): Promise<void> {
-    const { from, outcomes, signal } = state;
+    const { from, outcomes, work } = state;
     const [ofFirstHalf] = outcomes.deferred.values();
     const sentAtMs = this.#clock.now();
-    const response = ofFirstHalf ? undefined : await this.#request(batch, signal);
+    const response = ofFirstHalf ? undefined : await this.#request(batch, work);
     const outcome = response === undefined ? ofFirstHalf : this.#outcomeOf(response, at(batch, 0), sentAtMs);
     if (outcome === undefined) return;
     const mayBeOneMessage = typeof outcome === 'string' || (response && 'status' in response && outcome.isSuspect);
@@ -138,10 +144,13 @@ export class WebhookSink implements Sink {
   #outcomeOf(response: HttpResponse | NoResponse, first: SinkMessage, sentAtMs: number): Deferral | string | undefined {
     if (response instanceof NoResponse) {
       this.#markInDoubt(first);
-      return { why: response.message, isSuspect: true, cause: response instanceof TimedOut ? 'timeout' : undefined };
+      const deferral = { why: response.message, isSuspect: true };
+      return response instanceof TimedOut
+        ? { ...deferral, cause: 'timeout', isCutShort: response.isCutShort }
+        : deferral;
     }
     const { status, text, retryAfter, isRepeated } = response;
-    if (status >= 200 && status < 300) return undefined;
+    if (isSuccess(status)) return undefined;
     const isTransient = status >= 500 || TRANSIENT.has(status);
     if (status < 400 || SESSION_ERRORS.has(status)) throw this.#sessionError(response);
     const why = `status ${status}${text === '' ? '' : `: ${text}`}`;
@@ -163,7 +172,7 @@ export class WebhookSink implements Sink {
     return this.#options.batch === 1 && sinceMs !== undefined && this.#clock.now() - sinceMs < IN_PROGRESS_MS_MAX;
   }
 
-  async #request(batch: readonly SinkMessage[], signal: AbortSignal): Promise<HttpResponse | NoResponse> {
+  async #request(batch: readonly SinkMessage[], { signal, allowance }: SinkWork): Promise<HttpResponse | NoResponse> {
     const { headers, body } = await (this.#options.batch === 1
       ? singleRequest(at(batch, 0), this.#clock)
       : batchRequest(batch, this.#clock));
@@ -172,16 +181,31 @@ export class WebhookSink implements Sink {
     const needsTime = batch.length === 1 || batch.some(({ payload }) => payload.length > SMALL_TRANSFER_BYTES);
     const bytes = Number(headers['content-length']);
     const largeBytes = needsTime && bytes > SMALL_TRANSFER_BYTES ? bytes : 0;
-    return await this.#withTimeout(signal, largeBytes, (either) => this.#post.send({ headers: all, body }, either));
+    const hasExtraTime = largeBytes > 0 && (allowance.isGranted || batch.some((one) => this.#timedOut.has(one)));
+    const startedMs = this.#clock.now();
+    const response = await this.#withTimeout(signal, { largeBytes, hasExtraTime }, (either) =>
+      this.#post.send({ headers: all, body }, either),
+    );
+    if (largeBytes === 0) return response;
+    const largest = batch.reduce((most, one) => (one.payload.length > most.payload.length ? one : most));
+    if (response instanceof TimedOut) {
+      response.isCutShort = !hasExtraTime;
+      this.#timedOut.add(largest);
+      allowance.onTimeout(largest.payload.length);
+    } else if ('status' in response && isSuccess(response.status) && this.#clock.now() - startedMs < REQUEST_TIMEOUT_MS)
+      allowance.onTimelyArrival(largest.payload.length);
+    return response;
   }
 
   /**
    * Allows for sending `largeBytes` with this request's share of the minimum rate. After the target's last response, it
-   * allows only for the request's own size, so that a dead target is not awaited for hours. Errors: UNREACHED.
+   * allows only for the request's own size, so that a dead target is not awaited for hours. Without `hasExtraTime`, it
+   * allows for no size, unless the target still responds to other requests when the ordinary timeout has passed.
+   * Errors: UNREACHED.
    */
   async #withTimeout(
     signal: AbortSignal,
-    largeBytes: number,
+    { largeBytes, hasExtraTime }: { readonly largeBytes: number; readonly hasExtraTime: boolean },
     send: (signal: AbortSignal) => Promise<HttpResponse>,
   ): Promise<HttpResponse | NoResponse> {
     using request = new LinkedAbortController(signal);
@@ -191,7 +215,8 @@ export class WebhookSink implements Sink {
     const startedMs = this.#clock.now();
     let timeoutMs = REQUEST_TIMEOUT_MS;
     const extendOrAbort = (): void => {
-      const aloneMs = Math.max(0, Math.round(this.#respondedAtMs - startedMs)) + extraTransferMs(largeBytes);
+      const aliveMs = Math.max(0, Math.round(this.#respondedAtMs - startedMs));
+      const aloneMs = aliveMs + (hasExtraTime || aliveMs >= REQUEST_TIMEOUT_MS ? extraTransferMs(largeBytes) : 0);
       const moreMs = REQUEST_TIMEOUT_MS + Math.min(aloneMs, extraTransferMs(largeBytes * link.sharedBy)) - timeoutMs;
       timeoutMs += moreMs;
       if (moreMs > 0) timer = this.#clock.setTimer(moreMs, extendOrAbort);

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { ClientFrameDecoder } from '../../protocol/client-frame-decoder.js';
 import {
@@ -67,6 +68,8 @@ export interface ConnectionDeps<Failure> {
   readonly peer?: string;
   /** Whether the keep alive and other deadlines wait for the messages in flight. Default: false. */
   readonly toleratesSlowLink?: boolean;
+  /** Carries the extra time for uploads over to the next connection. Requires `toleratesSlowLink`. */
+  readonly allowance?: TransferAllowance | undefined;
 }
 
 export class ClientConnection<Failure extends Error> implements ClientPacketHandler {
@@ -115,7 +118,12 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     this.#events = events;
     this.#toError = toError;
     this.#decoder = new ClientFrameDecoder(this, version);
-    if (deps.toleratesSlowLink) this.#progress = new LinkProgress(clock, () => stream.bytesRead ?? this.#bytesRead);
+    if (deps.toleratesSlowLink)
+      this.#progress = new LinkProgress(
+        clock,
+        deps.allowance ?? new TransferAllowance(),
+        () => stream.bytesRead ?? this.#bytesRead,
+      );
     stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
     stream.on('drain', () => this.onDrain?.());
     stream.on('error', (error: NodeJS.ErrnoException) =>
@@ -142,6 +150,11 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** The size of the oldest large message that the broker may not have read. Requires `toleratesSlowLink`. */
   get uploadBytes(): number | undefined {
     return this.#progress?.uploadBytes;
+  }
+
+  /** Whether a timeout has ended an upload that had no extra time. The link may only be slow. */
+  get hasCutUploadShort(): boolean {
+    return this.#progress?.hasCutUploadShort === true;
   }
 
   connect(packet: ConnectPacket): Promise<ConnackPacket> {
@@ -179,7 +192,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     if (frame.bytes > bytesMax) return 'too large';
     this.#writeBuffer.addPublish(frame, packet);
     // At QoS 0, only a PINGRESP shows that an upload has ended.
-    if (this.#progress?.onPublish(packet.packetId, frame.bytes) && packet.qos === 0) this.ping(() => {});
+    if (this.#progress?.onPublish(packet, frame.bytes) && packet.qos === 0) this.ping(() => {});
     this.#flushSoon();
     return 'written';
   }
@@ -200,7 +213,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   /** Sends PINGREQ periodically, and closes the connection if nothing is received for 1.5 keep-alive intervals. */
   keepAlive(seconds: number): void {
     if (seconds === 0 || !this.isOpen) return;
-    const isBusy = this.#progress?.observe(seconds * 1500);
+    const intervalMs = seconds * 750;
+    const isBusy = this.#progress?.observe(intervalMs, 2 * intervalMs);
     const check = (): void => {
       if (!this.#hasReceived && !isBusy?.()) {
         this.close(`nothing was received for ${seconds} seconds`);
@@ -211,7 +225,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
       this.keepAlive(seconds);
     };
     // If this process was blocked, data may be waiting in the socket. Read it before declaring a timeout.
-    this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () =>
+    this.#keepAlive = this.#clock.setTimer(intervalMs, () =>
       this.#hasReceived ? check() : this.#clock.setImmediate(check),
     );
   }
