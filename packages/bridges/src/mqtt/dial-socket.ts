@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream';
 import { type DialOptions, dialSocket as dialAddress, dialUrl, isMqttUrl } from '@robustmq/mqtt-broker/client/internal';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
+import { TCP_OPTIONS } from '../contract/tcp-options.js';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { expectServerName, serverNameAdvice } from './server-name.js';
@@ -52,7 +53,11 @@ export const dial: Dial = async (text, files) => {
   const { protocol } = url;
   const tls = protocol === 'mqtts:' ? files : protocol === 'wss:' ? { ...files, alpn: undefined } : undefined;
   const expected = files.serverName === undefined ? undefined : expectServerName(files.serverName);
-  return await open(tls, (options) => dialUrl(url, { tls: { ...options.tls, ...expected } }), serverNameAdvice);
+  return await open(
+    tls,
+    (options) => dialUrl(url, { ...options, tls: { ...options.tls, ...expected } }),
+    serverNameAdvice,
+  );
 };
 
 /** Opens a TCP connection, with TLS if `tls` is set. Errors: UNREACHED. */
@@ -70,7 +75,7 @@ async function open(
 ): Promise<Duplex> {
   try {
     const tls = files && { ...(await readTlsFiles(files)), ...(files.alpn && { ALPNProtocols: [files.alpn] }) };
-    return await act({ tls });
+    return await act({ ...TCP_OPTIONS, tls });
   } catch (error) {
     const advice = adviceFor?.(error);
     throw new BridgeError('UNREACHED', advice ? `${errorMessage(error).trim()}; ${advice}` : errorMessage(error), {

@@ -2,10 +2,21 @@
 // parameters are removed from the URL and merged with the bridge's TLS files. The parameters mean the same as in `pg`
 // 8.
 
+import { Socket } from 'node:net';
 import type { ClientConfig } from 'pg';
+import { TCP_OPTIONS } from '../contract/tcp-options.js';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 
 const TLS_PARAMETERS = ['ssl', 'sslmode', 'sslrootcert', 'sslcert', 'sslkey', 'uselibpqcompat'];
+
+/** `pg` takes no options for its socket. It calls `connect(port, host)`, or `connect(path)` for a Unix socket. */
+export function createSocket(): Socket {
+  const socket = new Socket();
+  const open = socket.connect.bind(socket);
+  const connect = (port: number | string, host?: string): Socket =>
+    host === undefined ? open(String(port)) : open({ ...TCP_OPTIONS, port: Number(port), host });
+  return Object.assign(socket, { connect });
+}
 
 export async function connectionOptions(address: string, settings: TlsFiles): Promise<ClientConfig> {
   const url = new URL(address);

@@ -23,7 +23,7 @@ import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
-import { connectionOptions } from './connection-options.js';
+import { connectionOptions, createSocket } from './connection-options.js';
 import { isLarge, type Row, RowInserter } from './insert-rows.js';
 
 /** The connect and query timeouts. */
@@ -277,6 +277,7 @@ export class PostgresSink implements Sink {
     });
     const client = new Client({
       ...(await connectionOptions(this.#options.url, this.#options)),
+      stream: createSocket,
       connectionTimeoutMillis: CONNECT_MS_MAX,
       query_timeout: QUERY_TIMEOUT_MS,
       keepAlive: true,

@@ -9,6 +9,7 @@ import {
 } from 'node:http';
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
 import type { Clock } from '@robustmq/stdx/clock';
+import { TCP_OPTIONS } from '../contract/tcp-options.js';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import type { WebhookRequest } from './webhook-body.js';
 
@@ -35,7 +36,8 @@ export class HttpPost {
     this.#clock = clock;
     this.#url = url;
     this.#tls = tls;
-    this.#agent = url.protocol === 'https:' ? new HttpsAgent({ keepAlive: true }) : new HttpAgent({ keepAlive: true });
+    const options = { ...TCP_OPTIONS, keepAlive: true };
+    this.#agent = url.protocol === 'https:' ? new HttpsAgent(options) : new HttpAgent(options);
   }
 
   /** Throws NoResponse if the connection is reset, and other errors if connecting fails or the signal aborts. */

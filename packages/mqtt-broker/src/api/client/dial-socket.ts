@@ -13,20 +13,23 @@ export interface DialOptions {
   readonly tls?: ConnectionOptions | undefined;
   /** Destroys the connection. */
   readonly signal?: AbortSignal | undefined;
+  /** The option of `socket.connect()`. Default: that of the process. */
+  readonly autoSelectFamilyAttemptTimeout?: number;
 }
 
 export const isMqttUrl = ({ protocol }: URL): boolean => protocol in DEFAULT_PORTS;
 
 /** The scheme of the URL decides whether the `tls` options are used. */
-export async function dialUrl(url: URL, { tls: given = {}, signal }: DialOptions): Promise<Duplex> {
+export async function dialUrl(url: URL, { tls: given = {}, signal, ...tcp }: DialOptions): Promise<Duplex> {
   const { protocol, hostname, port: portText, href } = url;
   const port = portText === '' ? (DEFAULT_PORTS[protocol] ?? 0) : Number(portText);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   const tls = protocol === 'mqtts:' || protocol === 'wss:' ? given : undefined;
-  if (protocol !== 'ws:' && protocol !== 'wss:') return await dialSocket({ host, port }, { tls, signal });
+  if (protocol !== 'ws:' && protocol !== 'wss:') return await dialSocket({ host, port }, { tls, signal, ...tcp });
   const { createWebSocketStream, WebSocket } = await import('ws');
   const options = {
     handshakeTimeout: CONNECT_TIMEOUT_MS,
+    ...tcp,
     ...(signal && { signal }),
     ...(tls && withServerName(host, tls)),
   };
@@ -42,9 +45,9 @@ export async function dialUrl(url: URL, { tls: given = {}, signal }: DialOptions
 
 export async function dialSocket(
   { host, port }: { readonly host: string; readonly port: number },
-  { tls, signal }: DialOptions,
+  { tls, signal, ...tcp }: DialOptions,
 ): Promise<Duplex> {
-  const target = { host, port, ...(signal && { signal }) };
+  const target = { host, port, ...tcp, ...(signal && { signal }) };
   const socket = tls === undefined ? connect(target) : connectTls({ ...withServerName(host, tls), ...target });
   await opened(socket, tls === undefined ? 'connect' : 'secureConnect');
   return socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS).setTimeout(0);

@@ -1,0 +1,33 @@
+import { type AddressInfo, createServer, getDefaultAutoSelectFamilyAttemptTimeout, Socket } from 'node:net';
+import { expect, it, jest } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
+import { connectOnce } from '../src/index.js';
+
+const SETTINGS = {
+  out: ['t'],
+  in: [],
+  path: true,
+  published_at: false,
+  preset: 'none',
+  keep_alive_seconds: 60,
+  notify: false,
+  table: 'readings',
+  columns: { note: `\${payload}` },
+} as const;
+
+it.each(['mqtt', 'mqtts', 'ws', 'wss', 'http', 'https', 'kafka', 'kafkas', 'postgres'])(
+  'a connection to %s waits 2.5 s for each address, and leaves the default of the process alone',
+  async (scheme) => {
+    await using server = createServer((socket) => socket.destroy());
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    const standard = getDefaultAutoSelectFamilyAttemptTimeout();
+    using connect = jest.spyOn(Socket.prototype, 'connect');
+    const url = [`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`];
+    await expect(
+      connectOnce('cloud', { ...SETTINGS, url }, { clock: systemClock, clusterId: 'edge' }),
+    ).rejects.toThrow();
+    // `net.connect()` passes its arguments on as one array.
+    const timeouts = connect.mock.calls.map((call) => Object(call.flat()[0]).autoSelectFamilyAttemptTimeout);
+    expect([new Set(timeouts), getDefaultAutoSelectFamilyAttemptTimeout()]).toEqual([new Set([2500]), standard]);
+  },
+);
