@@ -98,7 +98,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const holder = new Client(server.url);
     await holder.connect();
     const insertSlowly = async (more = {}) => {
-      await holder.query('BEGIN; LOCK readings');
+      await holder.query('BEGIN; LOCK readings IN SHARE MODE');
       const outcome = insert(more);
       await until(async () => clock.pendingTimers > 0);
       await clock.advanceAndSettle(60_000);

@@ -49,6 +49,6 @@ it('a large message that hangs becomes a dead letter, although others as large a
   );
   await publish('a1', 17_000);
   await publish('a2', 10);
-  for (let round = 0; round < 60; round++) await publish(`z${round}`, 17_000, 10);
-  expect(stats).toMatchObject({ sent: 61, refused: 1 });
+  for (let round = 0; round < 70; round++) await publish(`z${round}`, 17_000, 10);
+  expect(stats).toMatchObject({ sent: 71, refused: 1 });
 });
