@@ -74,6 +74,8 @@ export interface Deferral {
   readonly isBuffered?: boolean;
   /** Whether a large message has timed out without its extra time, which counts against no message. */
   readonly isCutShort?: boolean;
+  /** Whether the sink was bisecting the batch, which takes fewer requests for a smaller one. */
+  readonly isBisecting?: boolean;
 }
 
 /** Deferrals by batch index. */

@@ -19,8 +19,14 @@ export class RequestPacer {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #intervalMs = 0;
   #consecutivePauses = 0;
+  #pausedMs = 0;
   /** Whether the interval has grown since the last success. */
   #hasSlowed = false;
+
+  /** The pauses since the last success, and their total length. */
+  get pauses(): { readonly count: number; readonly ms: number } {
+    return { count: this.#consecutivePauses, ms: this.#pausedMs };
+  }
 
   onStart(nowMs: number): void {
     const intervalMs = this.#intervalAt(nowMs);
@@ -30,6 +36,7 @@ export class RequestPacer {
   onSuccess(startedMs: number): void {
     if (startedMs < this.#pausedUntilMs) return;
     this.#consecutivePauses = 0;
+    this.#pausedMs = 0;
     this.#hasSlowed = false;
     this.#intervalMs /= 1 + Math.min((INCREASE.perSecond * this.#intervalMs) / 1000, INCREASE.shareMax);
   }
@@ -44,6 +51,7 @@ export class RequestPacer {
       this.#hasSlowed ||= !isRepeated;
       this.#intervalMs = Math.min(Math.max(intervalMs, INTERVAL_MS.first), INTERVAL_MS.longest);
       backoffMs = Math.min(this.#intervalMs * 2 ** (this.#consecutivePauses++ - 1), INTERVAL_MS.longest);
+      this.#pausedMs += Math.max(afterMs, backoffMs);
     }
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + Math.max(afterMs, backoffMs));
     this.nextAtMs = this.#pausedUntilMs;

@@ -44,6 +44,13 @@ const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 256;
 /** The queue is stalled after this many deferrals of one message, or consecutive signs of overload. */
 const STALLED_AFTER = 3;
+/** After this many pauses without a success, the limit may count messages instead of requests. */
+const SHRINK_AFTER = 8;
+/**
+ * Trying the same batch size again would cost those pauses again, so the smaller size lasts for a multiple of their
+ * length. Short ones prove nothing: they also occur under a limit on requests, until the pacer has found its rate.
+ */
+const CAP = { pausedMsMin: 5000, times: 10, msMax: 600_000 } as const;
 
 type Stall<Item> = Pick<Retry<Item>, 'item' | 'deferral' | 'untilMs'>;
 
@@ -172,7 +179,7 @@ export class SendQueue<Item extends Queued> {
     if (deferral !== undefined) {
       const { cause, afterMs = 0 } = deferral;
       if (cause === 'timeout') this.#onTimeout(batch, flight, nowMs);
-      else this.#onThrottled(batch, flight, afterMs, nowMs);
+      else this.#onThrottled(batch, flight, deferral, nowMs);
       if (deferral.isCutShort) this.#excused.add(batch);
       const { count = 0, untilMs = nowMs } = this.#overload ?? {};
       this.#overload = {
@@ -198,12 +205,17 @@ export class SendQueue<Item extends Queued> {
     if (flight.hasCompeted || batch.length > 1) this.#excused.add(batch);
   }
 
-  #onThrottled(batch: readonly Item[], flight: Flight, afterMs: number, nowMs: number): void {
+  #onThrottled(batch: readonly Item[], flight: Flight, { afterMs = 0, isBisecting }: Deferral, nowMs: number): void {
     const isRepeated = this.#retries.get(at(batch, 0).lane)?.deferral.cause === 'throttled';
     this.#pacer.onThrottled(flight.startedMs, afterMs, isRepeated, nowMs);
     this.#excused.add(batch);
-    // The same batch might never pass: the limit may count messages, or the sink may need more requests to bisect it.
-    if (batch.length > 1) this.#window.shrinkTo(flight.bytes / 2);
+    if (batch.length === 1) return;
+    // A limit on requests needs large batches. So a batch shrinks only if it might never pass: the sink needs more
+    // requests to bisect it than the limit allows, or the limit counts messages.
+    const { count, ms } = this.#pacer.pauses;
+    if (count === SHRINK_AFTER && ms >= CAP.pausedMsMin)
+      this.#window.capAt(flight.bytes / 2, nowMs + Math.min(CAP.times * ms, CAP.msMax));
+    if (isBisecting || count >= SHRINK_AFTER) this.#window.shrinkTo(flight.bytes / 2);
   }
 
   /** Whether a message of an in-flight batch was on its last attempt, so that this deferral rejects it. */

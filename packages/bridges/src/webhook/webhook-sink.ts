@@ -111,7 +111,7 @@ export class WebhookSink implements Sink {
   /** Errors: UNREACHED. */
   async write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals> {
     const outcomes: Outcomes = { refused: new Map(), deferred: new Map() };
-    await this.#send(batch, { from: 0, outcomes, work });
+    await this.#send(batch, { from: 0, isBisecting: false, outcomes, work });
     await work.storeRejected(outcomes.refused, outcomes.deferred.size);
     return outcomes.deferred;
   }
@@ -123,9 +123,14 @@ export class WebhookSink implements Sink {
 
   async #send(
     batch: readonly SinkMessage[],
-    state: { readonly from: number; readonly outcomes: Outcomes; readonly work: SinkWork },
+    state: {
+      readonly from: number;
+      readonly isBisecting: boolean;
+      readonly outcomes: Outcomes;
+      readonly work: SinkWork;
+    },
   ): Promise<void> {
-    const { from, outcomes, work } = state;
+    const { from, isBisecting, outcomes, work } = state;
     const [ofFirstHalf] = outcomes.deferred.values();
     const sentAtMs = this.#clock.now();
     const response = ofFirstHalf ? undefined : await this.#request(batch, work);
@@ -134,10 +139,12 @@ export class WebhookSink implements Sink {
     const mayBeOneMessage = typeof outcome === 'string' || (response && 'status' in response && outcome.isSuspect);
     if (mayBeOneMessage && batch.length > 1) {
       const half = Math.ceil(batch.length / 2);
-      await this.#send(batch.slice(0, half), state);
-      await this.#send(batch.slice(half), { ...state, from: from + half });
+      await this.#send(batch.slice(0, half), { ...state, isBisecting: true });
+      await this.#send(batch.slice(half), { ...state, from: from + half, isBisecting: true });
     } else if (typeof outcome === 'string') outcomes.refused.set(from, outcome);
-    else for (const index of batch.keys()) outcomes.deferred.set(from + index, outcome);
+    else
+      for (const index of batch.keys())
+        outcomes.deferred.set(from + index, isBisecting ? { ...outcome, isBisecting } : outcome);
   }
 
   /** Returns undefined for success, a Deferral, or the reason for a rejection. Errors: UNREACHED. */
