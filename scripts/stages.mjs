@@ -263,6 +263,7 @@ export const STAGES = {
         'test/mqtt-slow-link',
         'test/rejection-hold',
         'test/sink-overload',
+        'test/sink-rate-limit',
         'test/server-name',
       ],
       'packages/journal-engine': [

@@ -60,19 +60,48 @@ it('retained messages are resent only if the remote session was lost', async () 
 it.each([
   ['persistent', 'nothing', ['ON', 'ON', 'none']],
   ['persistent', 'a newer value', ['ON', 'OFF', 'none']],
-  ['clean', 'nothing', ['ON', 'ON', 'none']],
-])('MQTT 3.1.1 with a %s session restores a remote broker that restarts with %s', async (session, kept, expected) => {
+  ['clean', 'nothing', ['ON', 'none', 'none']],
+])('MQTT 3.1.1 with a %s session sends its values to a remote broker that restarts with %s', async (session, kept, expected) => {
   await using two = await TwoBrokers.start();
   await two.startBridge({ ...BOTH, protocol_version: '3.1.1', clean_session: session === 'clean' });
   await Promise.all([retain(two.edge, 's/here', 'ON'), retain(two.cloud, 's/there', 'ON')]);
   await two.advance(5_000);
-  two.cut(); // the next connection gets the local value back
+  two.cut();
   await two.advance(15_000);
   await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
   await Promise.all([retain(two.cloud, 's/here', ''), retain(two.cloud, 's/there', kept === 'nothing' ? '' : 'OFF')]);
   await two.advance(20_000);
-  expect([statesAt(two.edge), statesAt(two.cloud)]).toEqual([expected, expected]);
+  expect(statesAt(two.cloud)).toEqual(expected);
+  expect(statesAt(two.edge)).toEqual(['ON', kept === 'nothing' ? 'ON' : 'OFF', 'none']);
 });
+
+const OUTAGES = (['5', '3.1.1'] as const).flatMap((version) =>
+  ['persistent', 'clean', 'lost'].flatMap((session) => [0, 20].map((queued) => [version, session, queued] as const)),
+);
+
+it.each(OUTAGES)(
+  'MQTT %s with a %s session undoes no remote change or deletion, behind %i messages for a queue of 10',
+  async (protocol_version, session, queued) => {
+    await using two = await TwoBrokers.start({ cloud: { engine: { queuedMessagesMax: 10 } } });
+    await two.startBridge({ ...BOTH, protocol_version, clean_session: session === 'clean' });
+    await retain(two.edge, 's/here', 'ON', 1);
+    for (const topic of ['s/there', 's/gone']) await retain(two.cloud, topic, 'ON', 1);
+    await two.advance(5_000);
+    two.isLineUp = false;
+    two.cut();
+    await two.advance(1_000);
+    if (session === 'lost') await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
+    for (let n = 0; n < queued; n++) await two.cloud.broker.publish({ topicName: 's/meter', payload: '1', qos: 1 });
+    await retain(two.cloud, 's/there', 'OFF', 1);
+    await retain(two.cloud, 's/gone', '', 1);
+    two.isLineUp = true;
+    for (let round = 0; round < 4; round++) await two.advance(5_000);
+    expect([statesAt(two.edge).slice(0, 2), statesAt(two.cloud)]).toEqual([
+      ['ON', 'OFF'],
+      ['ON', 'OFF', 'none'],
+    ]);
+  },
+);
 
 it.each([false, true])('MQTT 3.1.1 discards its own fetched values, with clean_session = %s', async (clean_session) => {
   await using two = await TwoBrokers.start();

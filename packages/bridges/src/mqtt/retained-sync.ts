@@ -5,8 +5,9 @@
 //     sends everything.
 //   - A clean session does not show whether the remote broker has lost its state. If topics are routed both ways, the
 //     sync sends the changes, fetches the remote values, and then sends the local ones that these have not replaced.
-//   - MQTT 3.1.1 can return the bridge's own values, which then look like remote ones. So a remote broker that has lost its
-//     state also gets the values that came from it, unless it has sent them on this connection.
+//   - MQTT 3.1.1 can return the bridge's own values, which then look like remote ones. So a remote broker that has lost the
+//     session and sends no value at all also gets those that came from it. If it sends any, the others may have been
+//     deleted, or dropped by its full queue.
 //   - The sync runs after the backlog, because the backlog may contain older retained values. It skips values that the
 //     backlog has already delivered.
 //   - A PINGRESP confirms that the remote broker has read everything sent before the PINGREQ.
@@ -183,8 +184,7 @@ export class RetainedSync {
       await this.#fetched();
       if (!signal.aborted) await this.#sendConfirmed(sink, undefined);
     }
-    // With a clean session, only an empty result shows that the state was lost, and not deleted.
-    if (!sessionPresent && (fetchRemote === undefined || this.#received === 0)) await this.#restore(sink);
+    if (!sessionPresent && fetchRemote === undefined) await this.#restore(sink);
     if (signal.aborted) return;
     this.#sent = undefined;
     await this.#complete(synced);
@@ -194,6 +194,7 @@ export class RetainedSync {
     if (this.#deps.mayRestore === undefined) return;
     await this.#confirmed(); // a slow download is not the end of the remote values
     await this.#fetched();
+    if (this.#received > 0) return;
     this.#isRestoring = true;
     await this.#sendConfirmed(sink, undefined);
     this.#isRestoring = false;
