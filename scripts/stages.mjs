@@ -264,6 +264,7 @@ export const STAGES = {
         'test/rejection-hold',
         'test/sink-overload',
         'test/sink-rate-limit',
+        'test/sink-slow-link',
         'test/server-name',
       ],
       'packages/journal-engine': [

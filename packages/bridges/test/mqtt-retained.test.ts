@@ -61,19 +61,22 @@ it.each([
   ['persistent', 'nothing', ['ON', 'ON', 'none']],
   ['persistent', 'a newer value', ['ON', 'OFF', 'none']],
   ['clean', 'nothing', ['ON', 'none', 'none']],
-])('MQTT 3.1.1 with a %s session sends its values to a remote broker that restarts with %s', async (session, kept, expected) => {
-  await using two = await TwoBrokers.start();
-  await two.startBridge({ ...BOTH, protocol_version: '3.1.1', clean_session: session === 'clean' });
-  await Promise.all([retain(two.edge, 's/here', 'ON'), retain(two.cloud, 's/there', 'ON')]);
-  await two.advance(5_000);
-  two.cut();
-  await two.advance(15_000);
-  await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
-  await Promise.all([retain(two.cloud, 's/here', ''), retain(two.cloud, 's/there', kept === 'nothing' ? '' : 'OFF')]);
-  await two.advance(20_000);
-  expect(statesAt(two.cloud)).toEqual(expected);
-  expect(statesAt(two.edge)).toEqual(['ON', kept === 'nothing' ? 'ON' : 'OFF', 'none']);
-});
+])(
+  'MQTT 3.1.1 with a %s session sends its values to a remote broker that restarts with %s',
+  async (session, kept, expected) => {
+    await using two = await TwoBrokers.start();
+    await two.startBridge({ ...BOTH, protocol_version: '3.1.1', clean_session: session === 'clean' });
+    await Promise.all([retain(two.edge, 's/here', 'ON'), retain(two.cloud, 's/there', 'ON')]);
+    await two.advance(5_000);
+    two.cut();
+    await two.advance(15_000);
+    await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
+    await Promise.all([retain(two.cloud, 's/here', ''), retain(two.cloud, 's/there', kept === 'nothing' ? '' : 'OFF')]);
+    await two.advance(20_000);
+    expect(statesAt(two.cloud)).toEqual(expected);
+    expect(statesAt(two.edge)).toEqual(['ON', kept === 'nothing' ? 'ON' : 'OFF', 'none']);
+  },
+);
 
 const OUTAGES = (['5', '3.1.1'] as const).flatMap((version) =>
   ['persistent', 'clean', 'lost'].flatMap((session) => [0, 20].map((queued) => [version, session, queued] as const)),
@@ -217,3 +220,20 @@ it.each(['ends', 'continues', 'is interrupted'])(
     expect(bridge.shortfall?.waitingQos0Messages === 0).toBe(how !== 'continues');
   },
 );
+
+it('MQTT 3.1.1 follows a remote value that changed and changed back during an outage, among many', async () => {
+  await using two = await TwoBrokers.start();
+  const topics = Array.from({ length: 1000 }, (_, n) => `s/${n}`);
+  const watched = topics.filter((_, n) => n % 50 === 49);
+  await Promise.all(topics.map((topic) => retain(two.edge, topic, 'ON')));
+  await two.startBridge({ ...BOTH, protocol_version: '3.1.1' });
+  await two.advance(5_000);
+  two.isLineUp = false;
+  two.cut();
+  await two.advance(1_000);
+  for (const topic of watched) await retain(two.cloud, topic, 'OFF', 1);
+  for (const topic of watched) await retain(two.cloud, topic, 'ON'); // not queued, so only the fetch brings it
+  two.isLineUp = true;
+  for (let round = 0; round < 4; round++) await two.advance(5_000);
+  expect(watched.filter((topic) => String(two.edge.broker.admin.topic(topic).retained?.payload) !== 'ON')).toEqual([]);
+});

@@ -20,6 +20,8 @@ export class OwnValues {
   readonly #digests = new Map<string, string[]>();
   /** Set from open() until the fetch begins. */
   #isTwoWay: ((topicName: string) => boolean) | undefined;
+  /** The topics that the remote broker has sent before the fetch. The local broker may not have stored them yet. */
+  readonly #replaced = new Set<string>();
   #hasBacklog = false;
 
   /** The number of topics whose value may still return. */
@@ -29,6 +31,11 @@ export class OwnValues {
 
   open(isTwoWay: (topicName: string) => boolean): void {
     this.#isTwoWay = isTwoWay;
+  }
+
+  /** Records a value that the local broker had when the bridge connected. */
+  onStored(value: Value): void {
+    if (!this.#replaced.has(value.topicName)) this.onLocal(value);
   }
 
   onLocal(value: Value): void {
@@ -47,12 +54,14 @@ export class OwnValues {
 
   onFetch(): void {
     this.#isTwoWay = undefined;
+    this.#replaced.clear();
   }
 
   /** Returns whether the value is the bridge's own. */
   onReceived(value: Value & Pick<PublishPacket, 'qos'>): boolean {
     const digests = this.#digests.get(value.topicName);
     this.#digests.delete(value.topicName);
+    if (this.#isTwoWay !== undefined && this.#replaced.size < TRACKED_MAX.topics) this.#replaced.add(value.topicName);
     if (this.#isTwoWay !== undefined || digests === undefined) return false;
     const digest = digestOf(value);
     const isCurrent = digests.length < TRACKED_MAX.perTopic && digests.at(-1) === digest;

@@ -150,7 +150,7 @@ export class RetainedSync {
     for (const filter of this.#filters)
       for (const state of sessions.retainedSince(filter, 0))
         if (state === undefined) await nextTurn(clock);
-        else if (state.publisherId !== clientIdOf(this.#name)) this.#own.onLocal(state);
+        else if (state.publisherId !== clientIdOf(this.#name)) this.#own.onStored(state);
   }
 
   #onSent(packet: Pick<PublishPacket, 'topicName' | 'payload'>): void {
