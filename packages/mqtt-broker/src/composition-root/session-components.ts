@@ -144,6 +144,7 @@ export function createSessionComponents(
     subscriptions,
     dispatcher,
     sessions: () => registry.values(),
+    isClosed: (): boolean => lifecycle.isClosed,
     onLoginChanged: (session, previous) => deletions.onLoginChanged(session, previous),
     onCapacity: (session) => {
       groupCoordinator.connected(session); // a previously denied topic may now be allowed

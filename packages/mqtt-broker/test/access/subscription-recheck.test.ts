@@ -1,7 +1,10 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { until } from '@robustmq/stdx/internal/waits';
 import { AccessStore } from '../../src/access/access-store.js';
 import type { Authorizer } from '../../src/access/authorizer.js';
+import { REVOCATION_WRITES_MAX } from '../../src/engine/subscribe/subscription-recheck.js';
+import { SessionStore } from '../../src/sessions/state/session-store.js';
 import { TestBroker } from '../../src/testing/index.js';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
@@ -107,4 +110,60 @@ it('A reconnecting client with very many subscriptions is reauthorized in time s
     'open/1',
   ]);
   expect(broker.broker.stats.subscriptions).toBe(filters.length);
+});
+
+/** Revokes a subscription of each of many persistent sessions, while no write of a session completes. */
+async function revokeFleet() {
+  const broker = await TestBroker.start();
+  const durable = { cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const fleet = await Promise.all(
+    Array.from({ length: 2 * REVOCATION_WRITES_MAX + 10 }, () => broker.connect(durable)),
+  );
+  await Promise.all(fleet.map((client, i) => client.subscribe(`$share/group-${i}/secret`, { qos: 1 })));
+  await broker.idle();
+  let release = () => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const writes = { begun: 0, ended: 0, most: 0 };
+  const { write } = SessionStore.prototype;
+  jest.spyOn(SessionStore.prototype, 'write').mockImplementation(async function (this: SessionStore, ...args) {
+    writes.most = Math.max(writes.most, ++writes.begun - writes.ended);
+    await released;
+    return await write.apply(this, args).finally(() => writes.ended++);
+  });
+  await new AccessStore(broker.meta).setRules('10', ['deny subscribe secret', 'allow all #']);
+  await broker.idle();
+  const close = () => {
+    release();
+    jest.restoreAllMocks();
+    return broker.close();
+  };
+  return { broker, fleet, writes, release, [Symbol.asyncDispose]: close };
+}
+
+it('A rule change cuts off a whole fleet at once, and writes a bounded number of its sessions at a time [alone: counts writes]', async () => {
+  await using revoked = await revokeFleet();
+  const { broker, fleet, writes, release } = revoked;
+  expect(broker.broker.stats.subscriptions).toBe(0);
+  await broker.broker.publish({ topicName: 'secret', payload: '', qos: 1 });
+  await broker.idle();
+  expect(fleet.flatMap((client) => client.take())).toEqual([]);
+
+  release();
+  await until(() => writes.ended === fleet.length);
+  expect(writes.most).toBe(REVOCATION_WRITES_MAX);
+  await broker.kill();
+  expect(broker.broker.stats).toMatchObject({ sessions: fleet.length, subscriptions: 0 });
+});
+
+it('A shutdown stores the revocations that still wait for their write [alone: counts writes]', async () => {
+  await using revoked = await revokeFleet();
+  const { broker, fleet, release } = revoked;
+  const closed = broker.broker.close();
+  await broker.idle();
+  release();
+  await closed;
+  await broker.restart();
+  expect(broker.broker.stats).toMatchObject({ sessions: fleet.length, subscriptions: 0 });
 });

@@ -17,6 +17,7 @@
 //   - A worker that a queue's `consumers` no longer name is disconnected. It would otherwise wait for jobs forever.
 //   - A client's queued messages are checked once all its subscriptions have been checked.
 //   - A client that may read only part of a subscription is checked for each message while it is connected.
+//   - A revocation takes effect in memory, and never waits for a write. The writes follow, a bounded number at a time.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -32,6 +33,7 @@ import type { Dispatcher } from '../../publishing/publish/dispatcher.js';
 import type { SessionOrders } from '../../publishing/retained/session-orders.js';
 import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';
 import { TopicTrie } from '../../sessions/routing/topic-trie.js';
+import { OPERATIONS_MAX } from '../../sessions/state/meta-write-batcher.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
 import type { SubscribeHandler } from './subscribe-handler.js';
 
@@ -51,6 +53,8 @@ const ONE_PASS_MAX = 16;
 const ROUNDS_MAX = 4;
 /** Connected clients that wait for an asynchronous authorizer at the same time. */
 const CONCURRENCY_MAX = 16;
+/** Sessions whose revocations are written at the same time. The write of a connecting client waits behind them. */
+export const REVOCATION_WRITES_MAX = OPERATIONS_MAX;
 /** The delay before a failed authorizer is asked again about a suspended subscription. */
 const RESUME_RETRY_MS = 5000;
 
@@ -66,6 +70,8 @@ interface SubscriptionRecheckDeps {
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
   readonly orders: Pick<SessionOrders, 'of'>;
   readonly sessions: () => Iterable<Session>;
+  /** Whether the broker has stopped, so that a peer may own its sessions. */
+  readonly isClosed: () => boolean;
   readonly onCapacity: (session: Session) => void;
   readonly onLoginChanged: (session: Session, previous: string | undefined) => void;
 }
@@ -108,6 +114,9 @@ export class SubscriptionRecheck {
   /** Clients whose asynchronous check has not started. */
   readonly #waiting = new Set<Session>();
   #workers = 0;
+  /** Sessions with revocations whose write has not started. */
+  readonly #unwritten = new Set<Session>();
+  #writers = 0;
   readonly #retrying = new WeakSet<Session>();
   readonly #onDone: (() => void)[] = [];
 
@@ -403,7 +412,7 @@ export class SubscriptionRecheck {
   }
 
   #revoke(session: Session, port: SessionPort, revoked: Parameters<SubscribeHandler['revoke']>[1]): void {
-    const { subscriptions, logger, events } = this.#deps;
+    const { subscriptions, events } = this.#deps;
     const { ended, suspended } = revoked;
     subscriptions.revoke(session, revoked);
     if (suspended.length > 0) this.#updatePerMessageCheck(session, port);
@@ -412,8 +421,22 @@ export class SubscriptionRecheck {
       const reason = index < ended.length ? WITHDRAWN : SUSPENDED;
       events.add('refused', { client, user, topic: target.filter, action: 'subscribe', reason });
     }
-    // After a crash before this write, the subscriptions are restored and checked again.
-    if (session.hasUnsaved) void session.writeChanges(logger, 'subscriptions');
+    if (!session.hasUnsaved) return;
+    this.#unwritten.add(session);
+    if (this.#writers < REVOCATION_WRITES_MAX) void this.#writeRevocations();
+  }
+
+  /** If the broker stops before a write, the subscriptions are restored and checked again. */
+  async #writeRevocations(): Promise<void> {
+    const { logger, isClosed } = this.#deps;
+    this.#writers++;
+    for (const session of this.#unwritten) {
+      this.#unwritten.delete(session);
+      // A handover or a deletion includes the unsaved changes, and the record must not change meanwhile.
+      const isLeaving = session.phase === 'migrating' || session.phase === 'ending';
+      if (session.hasUnsaved && !isLeaving && !isClosed()) await session.writeChanges(logger, 'subscriptions');
+    }
+    this.#writers--;
   }
 
   #finish(session: Session, port: SessionPort, { ended, isUndecided, whyKept, closedQueue }: CheckOutcome): void {
