@@ -67,6 +67,7 @@ export const STAGES = {
         'test/operations/log-compaction',
         'test/storage/lost-append-responses',
         'test/access/removed-users',
+        'test/access/fleet-evictions',
         'test/network/revocation',
       ],
     },

@@ -12,6 +12,8 @@ export interface End {
   readonly error?: Error;
   /** Set if the cause has already been logged. */
   readonly log?: 'said';
+  /** Whether the will and the session record may wait in the close queue, because a whole fleet may end together. */
+  readonly mayDefer?: boolean;
 }
 
 /**

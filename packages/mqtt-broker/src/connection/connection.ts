@@ -339,10 +339,10 @@ export class Connection
     return this.#packets.link?.owesAcks === true;
   }
 
-  /** Disconnects the client. The caller is responsible for logging the cause. */
-  evict(reason: ReasonCode, by: CloseCause, cause: string): void {
+  /** Disconnects the client at once. The caller is responsible for logging the cause. */
+  evict(reason: ReasonCode, by: CloseCause, cause: string, { mayDefer = true } = {}): void {
     this.#deps.connectionLog.disconnectedByBroker(this, cause);
-    this.#endWithPacket(reason, { kind: 'server', by, detach: { kind: 'lost', cause }, log: 'said' });
+    this.#endWithPacket(reason, { kind: 'server', by, detach: { kind: 'lost', cause }, log: 'said', mayDefer });
   }
 
   // Called by the transport, the write buffer and the timer wheel.
@@ -435,9 +435,11 @@ export class Connection
     else this.#whenThereIsTime(handle);
   }
 
-  #whenThereIsTime(handleLoss: () => void): void {
+  #whenThereIsTime(handleLoss: () => void): 'done' | 'deferred' {
     const { closeQueue, clock } = this.#deps;
-    if (closeQueue.add(handleLoss) === 'deferred') this.lostAtMs ??= clock.now();
+    const outcome = closeQueue.add(handleLoss);
+    if (outcome === 'deferred') this.lostAtMs ??= clock.now();
+    return outcome;
   }
 
   /** Handles the end of the client's input. Calls `end` once all received packets are processed. */
@@ -496,7 +498,7 @@ export class Connection
     if (idle < allowed && this.#deps.checks.onlyWarns('keep_alive') && this.tolerates('keep_alive'))
       return allowed - idle; // one grace period, then the timeout applies
     const lastSeen = this.#lastSeen;
-    const expire = (): void => this.#whenThereIsTime(() => this.#expireKeepAlive(lastSeen));
+    const expire = (): void => void this.#whenThereIsTime(() => this.#expireKeepAlive(lastSeen));
     if (this.#transport.onceRead === undefined) expire();
     else this.#transport.onceRead(expire);
     return 0; // #expireKeepAlive() sets the next deadline
@@ -728,7 +730,8 @@ export class Connection
   redirect(redirect: Redirect): void {
     if (this.#state.phase !== 'attached') return;
     this.recordRedirect(redirect);
-    this.evict(reasonOfRedirect(redirect), 'operator', 'the client is redirected to another server');
+    const cause = 'the client is redirected to another server';
+    this.evict(reasonOfRedirect(redirect), 'operator', cause, { mayDefer: false }); // a peer will ask for the session
   }
 
   recordRedirect({ kind, serverReference }: Redirect): void {
@@ -823,7 +826,8 @@ export class Connection
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {
       this.#deps.connectionLog.ended(this, end);
-      this.#detach(state.link, end.detach);
+      if (end.mayDefer) this.#detachWhenThereIsTime(state.link, end.detach);
+      else this.#detach(state.link, end.detach);
       this.#deps.hooks.disconnected(this, end.kind === 'disconnect' ? 'disconnect' : 'lost');
       this.#deps.bans?.ended(this.clientId);
     }
@@ -831,6 +835,11 @@ export class Connection
     if ('tracked' in state) state.tracked?.onEnd(end.error, end.detach.kind === 'lost' || end.detach.keepsWill);
     else this.#deps.extension.current?.onEarlyEnd(this.peer, end.error);
     if (this.#isTransportClosed) this.#closed();
+  }
+
+  #detachWhenThereIsTime(link: LinkToSession, reason: DetachReason): void {
+    // Share groups must not assign messages to the session while it waits.
+    if (this.#whenThereIsTime(() => this.#detach(link, reason)) === 'deferred') link.onLeaving();
   }
 
   #detach(link: LinkToSession, reason: DetachReason): void {
