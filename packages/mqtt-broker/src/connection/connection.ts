@@ -224,6 +224,7 @@ export class Connection
   declare closeCause?: CloseCause;
   declare closeText?: string;
   declare lostAtMs?: number | undefined;
+  declare deferredEnd?: SessionPort['deferredEnd'];
   declare remoteWorker?: SessionPort['remoteWorker'];
 
   get isLeaving(): boolean {
@@ -290,7 +291,8 @@ export class Connection
     const cause = text ?? reasonText(reason) ?? `the server disconnects with reason code 0x${reason.toString(16)}`;
     const isLogged = text === undefined && LOGGED_ELSEWHERE.has(reason);
     const error = GRACEFUL.has(reason) ? undefined : closedBecause(cause);
-    const end: End = { kind: 'server', by, detach: { kind: 'lost', cause }, ...(error && { error }) };
+    const mayDefer = reason === ReasonCode.maximumConnectTime;
+    const end: End = { kind: 'server', by, detach: { kind: 'lost', cause }, mayDefer, ...(error && { error }) };
     this.#endWithPacket(reason, isLogged ? { ...end, log: 'said' } : end, text, packet);
   }
 
@@ -826,7 +828,7 @@ export class Connection
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {
       this.#deps.connectionLog.ended(this, end);
-      if (end.mayDefer) this.#detachWhenThereIsTime(state.link, end.detach);
+      if (end.mayDefer && end.detach.kind === 'lost') this.#detachWhenThereIsTime(state.link, end.detach);
       else this.#detach(state.link, end.detach);
       this.#deps.hooks.disconnected(this, end.kind === 'disconnect' ? 'disconnect' : 'lost');
       this.#deps.bans?.ended(this.clientId);
@@ -837,9 +839,10 @@ export class Connection
     if (this.#isTransportClosed) this.#closed();
   }
 
-  #detachWhenThereIsTime(link: LinkToSession, reason: DetachReason): void {
-    // Share groups must not assign messages to the session while it waits.
-    if (this.#whenThereIsTime(() => this.#detach(link, reason)) === 'deferred') link.onLeaving();
+  #detachWhenThereIsTime(link: LinkToSession, reason: DetachReason & { readonly kind: 'lost' }): void {
+    if (this.#whenThereIsTime(() => this.#detach(link, reason)) === 'done') return;
+    this.deferredEnd = reason;
+    link.onLeaving(); // share groups must not assign messages to the session while it waits
   }
 
   #detach(link: LinkToSession, reason: DetachReason): void {

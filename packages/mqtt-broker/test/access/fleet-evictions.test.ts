@@ -4,13 +4,14 @@ import { afterEach, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { until } from '@robustmq/stdx/internal/waits';
 import { BanStore } from '../../src/access/index.js';
-import { ReasonCode } from '../../src/index.js';
+import { type Authenticator, ReasonCode } from '../../src/index.js';
 import { WRITES_MAX } from '../../src/limits/time-sliced-queue.js';
 import { SessionStore } from '../../src/sessions/state/session-store.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 
 const SIZE = WRITES_MAX + 20;
-const durable = { cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
+const LOGIN_MS = 5000;
+const login = { username: 'fleet', password: 'x', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
 const nameOf = (device: number) => `device-${device}`;
 const statusOf = (device: number) => `status/${device}`;
 const nextPayload = async (client: TestClient) => `${(await client.receive('publish')).payload}`;
@@ -33,13 +34,24 @@ function holdWrites() {
   return writes;
 }
 
-it('A ban disconnects a whole fleet at once, and cleans up a bounded number of sessions at a time [alone: counts writes]', async () => {
-  await using broker = await TestBroker.start();
+const ban = (broker: TestBroker) =>
+  new BanStore(broker.meta, broker.clock).add({ kind: 'address', value: '192.0.2.7', reason: 'spam' });
+const expire = (broker: TestBroker) => broker.clock.advance(LOGIN_MS);
+
+it.each([
+  ['A ban', ban, ReasonCode.administrativeAction],
+  ['The expiry of its logins', expire, ReasonCode.maximumConnectTime],
+])('%s disconnects a whole fleet at once, and the cleanup is bounded [alone: counts writes]', async (_, cut, reasonCode) => {
+  const authenticate: Authenticator['authenticate'] = ({ username }) =>
+    username === 'fleet'
+      ? { kind: 'accepted', username, expiresAtMs: broker.clock.wallTime() + LOGIN_MS }
+      : { kind: 'accepted', username: 'other' };
+  await using broker = await TestBroker.start({ hooks: { authenticators: [{ authenticate }] } });
   const fleet = await Promise.all(
     Array.from({ length: SIZE }, async (_, device) => {
       const client = broker.open({ peer: { address: '192.0.2.7', port: 1, scope: 'loopback' } });
       const will = { topicName: statusOf(device), payload: Buffer.from('offline'), qos: 0, retain: true } as const;
-      await client.connect({ ...durable, clientId: nameOf(device), will });
+      await client.connect({ ...login, clientId: nameOf(device), will });
       return client;
     }),
   );
@@ -55,9 +67,9 @@ it('A ban disconnects a whole fleet at once, and cleans up a bounded number of s
     watcher.pending.flatMap((one) => (one.type === 'publish' && `${one.payload}` === 'offline' ? [one.topicName] : []));
 
   using writes = holdWrites();
-  await new BanStore(broker.meta, broker.clock).add({ kind: 'address', value: '192.0.2.7', reason: 'spam' });
+  await cut(broker);
   await broker.idle();
-  const disconnect = { type: 'disconnect', reasonCode: ReasonCode.administrativeAction };
+  const disconnect = { type: 'disconnect', reasonCode };
   expect(fleet.map((device) => device.take())).toMatchObject(fleet.map(() => [disconnect]));
   expect(writes.begun).toBe(WRITES_MAX);
   for (const payload of ['first', 'second']) {
@@ -67,7 +79,7 @@ it('A ban disconnects a whole fleet at once, and cleans up a bounded number of s
 
   await broker.advance(10);
   await broker.broker.publish({ topicName: statusOf(replaced), payload: 'newer', retain: true });
-  const returned = broker.connect({ ...durable, clientId: nameOf(returning) });
+  const returned = broker.connect({ ...login, clientId: nameOf(returning) });
   await until(() => wills().includes(statusOf(returning))); // before its CONNACK
   writes.release();
   expect((await returned).connack.sessionPresent).toBe(true);
@@ -75,6 +87,7 @@ it('A ban disconnects a whole fleet at once, and cleans up a bounded number of s
   await broker.idle();
   expect(wills().sort()).toEqual(fleet.map((_, device) => statusOf(device)).sort());
   expect((await returned).isOpen).toBe(true);
+  expect(broker.broker.admin.events({ kind: 'taken over', limit: 1 })).toEqual([]);
   expect(await nextPayload(worker)).toBe('in flight');
   await worker.subscribe(statusOf(replaced));
   expect(await nextPayload(worker)).toBe('newer');

@@ -73,8 +73,9 @@ export class ClientIdTakeover {
     this.#draining.get(link)?.(reason);
   }
 
-  /** Logs the takeover and returns the detach reason for the old connection. */
+  /** Returns the detach reason for the old connection, and logs the takeover unless the broker had closed it already. */
   report({ port, session: { clientId } }: LinkToClient, { username, address }: NewOwner): DetachReason {
+    if (port.deferredEnd !== undefined) return { kind: 'lost', ...port.deferredEnd };
     const addresses = { address, before: addressOf(port.peer) };
     this.#log.log({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
     const client = { client: clientId, user: username, address };

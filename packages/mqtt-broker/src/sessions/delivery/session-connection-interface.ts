@@ -103,6 +103,8 @@ export interface SessionPort extends ClientIdentity {
   readonly closeCause?: CloseCause | undefined;
   /** @internal When the connection was lost, on the monotonic clock, if the broker was too busy to end it at once. */
   readonly lostAtMs?: number | undefined;
+  /** @internal Why the broker has closed the connection, if it was too busy to detach the session at once. */
+  readonly deferredEnd?: { readonly cause: string; readonly reasonCode?: ReasonCode } | undefined;
   /** The Reason String of the client's DISCONNECT. */
   readonly closeText?: string | undefined;
   readonly remoteWorker?: RemoteWorker | undefined;
