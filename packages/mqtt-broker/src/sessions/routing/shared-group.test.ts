@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { at } from '@robustmq/stdx/at';
 import { createPrng } from '@robustmq/stdx/prng';
 import { createShareStrategy, SHARE_STRATEGIES, type ShareMember, type ShareStrategyName } from './share-strategy.js';
 import { SharedGroup } from './shared-group.js';
@@ -126,4 +127,28 @@ describe('local_first', () => {
     for (const [i, member] of members.entries()) member.canTakeMessage = i >= 2;
     expect(new Set(times(6, () => pick()))).toEqual(new Set(['m2', 'm3']));
   });
+});
+
+it('A member joins and leaves a large group without reading the other members, which keep their order', () => {
+  const group = new SharedGroup<Member>({ group: 'g', filter: '#' }, createShareStrategy('round_robin', createPrng(7)));
+  const members = times(100, (i) => new Member(`m${i}`));
+  const read = new Set<Member>();
+  const join = (member: Member, qos: 1 | 2) =>
+    group.set({
+      get session() {
+        read.add(member);
+        return member;
+      },
+      qos,
+      retainAsPublished: false,
+      subscriptionIdentifier: undefined,
+    });
+  for (const member of members) join(member, 1);
+  const [late, leaving] = [new Member('late'), at(members, 90)];
+  read.clear();
+  expect([join(late, 1), join(late, 2)]).toEqual(['added', 'replaced']);
+  expect([group.remove(leaving), group.remove(leaving)]).toEqual([true, false]);
+  expect([...read]).toEqual([late]);
+  expect(group.members.map(({ session }) => session)).toEqual([...members.filter((one) => one !== leaving), late]);
+  expect(group.members.at(-1)?.qos).toBe(2);
 });

@@ -17,6 +17,8 @@ export class SharedGroup<Session extends ShareMember> {
   readonly filter: string;
   strategy: ShareStrategy;
   readonly #members: SharedSubscription<Session>[] = [];
+  /** Avoids reading each member of a large group whenever one joins or leaves. */
+  readonly #bySession = new Map<Session, SharedSubscription<Session>>();
   #atQoS0: Set<Session> | undefined;
 
   constructor(name: { readonly group: string; readonly filter: string }, strategy: ShareStrategy) {
@@ -38,6 +40,7 @@ export class SharedGroup<Session extends ShareMember> {
     if (subscription.qos === 0) this.#atQoS0 = (this.#atQoS0 ?? new Set<Session>()).add(subscription.session);
     else this.#atQoS0?.delete(subscription.session);
     const at = this.#indexOf(subscription.session);
+    this.#bySession.set(subscription.session, subscription);
     if (at >= 0) {
       this.#members[at] = subscription;
       return 'replaced';
@@ -50,6 +53,7 @@ export class SharedGroup<Session extends ShareMember> {
     const at = this.#indexOf(session);
     if (at < 0) return false;
     this.#atQoS0?.delete(session);
+    this.#bySession.delete(session);
     this.#members.splice(at, 1);
     return true;
   }
@@ -75,6 +79,7 @@ export class SharedGroup<Session extends ShareMember> {
   }
 
   #indexOf(session: Session): number {
-    return this.#members.findIndex((member) => member.session === session);
+    const subscription = this.#bySession.get(session);
+    return subscription === undefined ? -1 : this.#members.indexOf(subscription);
   }
 }
