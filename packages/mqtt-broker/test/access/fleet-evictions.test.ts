@@ -11,7 +11,12 @@ import { TestBroker, type TestClient } from '../../src/testing/index.js';
 
 const SIZE = WRITES_MAX + 20;
 const LOGIN_MS = 5000;
-const login = { username: 'fleet', password: 'x', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
+const login = {
+  username: 'fleet',
+  password: 'x',
+  cleanStart: false,
+  properties: { sessionExpiryInterval: 3600 },
+} as const;
 const nameOf = (device: number) => `device-${device}`;
 const statusOf = (device: number) => `status/${device}`;
 const nextPayload = async (client: TestClient) => `${(await client.receive('publish')).payload}`;
@@ -35,60 +40,65 @@ function holdWrites() {
 }
 
 const ban = (broker: TestBroker) =>
-  new BanStore(broker.meta, broker.clock).add({ kind: 'address', value: '192.0.2.7', reason: 'spam' });
+  new BanStore(broker.meta, broker.clock).add({ kind: 'address', value: '192.0.2.7', untilMs: undefined, reason: 'spam' });
 const expire = (broker: TestBroker) => broker.clock.advance(LOGIN_MS);
 
 it.each([
   ['A ban', ban, ReasonCode.administrativeAction],
   ['The expiry of its logins', expire, ReasonCode.maximumConnectTime],
-])('%s disconnects a whole fleet at once, and the cleanup is bounded [alone: counts writes]', async (_, cut, reasonCode) => {
-  const authenticate: Authenticator['authenticate'] = ({ username }) =>
-    username === 'fleet'
-      ? { kind: 'accepted', username, expiresAtMs: broker.clock.wallTime() + LOGIN_MS }
-      : { kind: 'accepted', username: 'other' };
-  await using broker = await TestBroker.start({ hooks: { authenticators: [{ authenticate }] } });
-  const fleet = await Promise.all(
-    Array.from({ length: SIZE }, async (_, device) => {
-      const client = broker.open({ peer: { address: '192.0.2.7', port: 1, scope: 'loopback' } });
-      const will = { topicName: statusOf(device), payload: Buffer.from('offline'), qos: 0, retain: true } as const;
-      await client.connect({ ...login, clientId: nameOf(device), will });
-      return client;
-    }),
-  );
-  // The cleanup of the last devices has to wait.
-  const [working, replaced, returning] = [SIZE - 1, SIZE - 2, SIZE - 3];
-  const [watcher, worker] = [await broker.connect(), await broker.connect()];
-  await watcher.subscribe('status/#');
-  await at(fleet, working).subscribe('$share/workers/jobs', { qos: 1 });
-  await broker.broker.publish({ topicName: 'jobs', payload: 'in flight', qos: 1 });
-  await at(fleet, working).receive('publish');
-  await worker.subscribe('$share/workers/jobs', { qos: 1 });
-  const wills = () =>
-    watcher.pending.flatMap((one) => (one.type === 'publish' && `${one.payload}` === 'offline' ? [one.topicName] : []));
+])(
+  '%s disconnects a whole fleet at once, and the cleanup is bounded [alone: counts writes]',
+  async (_, cut, reasonCode) => {
+    const authenticate: Authenticator['authenticate'] = ({ username }) =>
+      username === 'fleet'
+        ? { kind: 'accepted', username, expiresAtMs: broker.clock.wallTime() + LOGIN_MS }
+        : { kind: 'accepted', username: 'other' };
+    await using broker = await TestBroker.start({ hooks: { authenticators: [{ authenticate }] } });
+    const fleet = await Promise.all(
+      Array.from({ length: SIZE }, async (_, device) => {
+        const client = broker.open({ peer: { address: '192.0.2.7', port: 1, scope: 'loopback' } });
+        const will = { topicName: statusOf(device), payload: Buffer.from('offline'), qos: 0, retain: true, properties: {} } as const;
+        await client.connect({ ...login, clientId: nameOf(device), will });
+        return client;
+      }),
+    );
+    // The cleanup of the last devices has to wait.
+    const [working, replaced, returning] = [SIZE - 1, SIZE - 2, SIZE - 3];
+    const [watcher, worker] = [await broker.connect(), await broker.connect()];
+    await watcher.subscribe('status/#');
+    await at(fleet, working).subscribe('$share/workers/jobs', { qos: 1 });
+    await broker.broker.publish({ topicName: 'jobs', payload: 'in flight', qos: 1 });
+    await at(fleet, working).receive('publish');
+    await worker.subscribe('$share/workers/jobs', { qos: 1 });
+    const wills = () =>
+      watcher.pending.flatMap((one) =>
+        one.type === 'publish' && `${one.payload}` === 'offline' ? [one.topicName] : [],
+      );
 
-  using writes = holdWrites();
-  await cut(broker);
-  await broker.idle();
-  const disconnect = { type: 'disconnect', reasonCode };
-  expect(fleet.map((device) => device.take())).toMatchObject(fleet.map(() => [disconnect]));
-  expect(writes.begun).toBe(WRITES_MAX);
-  for (const payload of ['first', 'second']) {
-    await broker.broker.publish({ topicName: 'jobs', payload, qos: 1 });
-    expect(await nextPayload(worker)).toBe(payload);
-  }
+    using writes = holdWrites();
+    await cut(broker);
+    await broker.idle();
+    const disconnect = { type: 'disconnect', reasonCode };
+    expect(fleet.map((device) => device.take())).toMatchObject(fleet.map(() => [disconnect]));
+    expect(writes.begun).toBe(WRITES_MAX);
+    for (const payload of ['first', 'second']) {
+      await broker.broker.publish({ topicName: 'jobs', payload, qos: 1 });
+      expect(await nextPayload(worker)).toBe(payload);
+    }
 
-  await broker.advance(10);
-  await broker.broker.publish({ topicName: statusOf(replaced), payload: 'newer', retain: true });
-  const returned = broker.connect({ ...login, clientId: nameOf(returning) });
-  await until(() => wills().includes(statusOf(returning))); // before its CONNACK
-  writes.release();
-  expect((await returned).connack.sessionPresent).toBe(true);
-  await until(() => wills().length >= SIZE && writes.ended === writes.begun);
-  await broker.idle();
-  expect(wills().sort()).toEqual(fleet.map((_, device) => statusOf(device)).sort());
-  expect((await returned).isOpen).toBe(true);
-  expect(broker.broker.admin.events({ kind: 'taken over', limit: 1 })).toEqual([]);
-  expect(await nextPayload(worker)).toBe('in flight');
-  await worker.subscribe(statusOf(replaced));
-  expect(await nextPayload(worker)).toBe('newer');
-});
+    await broker.advance(10);
+    await broker.broker.publish({ topicName: statusOf(replaced), payload: 'newer', retain: true });
+    const returned = broker.connect({ ...login, clientId: nameOf(returning) });
+    await until(() => wills().includes(statusOf(returning))); // before its CONNACK
+    writes.release();
+    expect((await returned).connack.sessionPresent).toBe(true);
+    await until(() => wills().length >= SIZE && writes.ended === writes.begun);
+    await broker.idle();
+    expect(wills().sort()).toEqual(fleet.map((_, device) => statusOf(device)).sort());
+    expect((await returned).isOpen).toBe(true);
+    expect(broker.broker.admin.events({ kind: 'taken over', limit: 1 })).toEqual([]);
+    expect(await nextPayload(worker)).toBe('in flight');
+    await worker.subscribe(statusOf(replaced));
+    expect(await nextPayload(worker)).toBe('newer');
+  },
+);
