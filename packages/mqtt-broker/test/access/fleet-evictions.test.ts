@@ -40,7 +40,12 @@ function holdWrites() {
 }
 
 const ban = (broker: TestBroker) =>
-  new BanStore(broker.meta, broker.clock).add({ kind: 'address', value: '192.0.2.7', untilMs: undefined, reason: 'spam' });
+  new BanStore(broker.meta, broker.clock).add({
+    kind: 'address',
+    value: '192.0.2.7',
+    untilMs: undefined,
+    reason: 'spam',
+  });
 const expire = (broker: TestBroker) => broker.clock.advance(LOGIN_MS);
 
 it.each([
@@ -57,7 +62,13 @@ it.each([
     const fleet = await Promise.all(
       Array.from({ length: SIZE }, async (_, device) => {
         const client = broker.open({ peer: { address: '192.0.2.7', port: 1, scope: 'loopback' } });
-        const will = { topicName: statusOf(device), payload: Buffer.from('offline'), qos: 0, retain: true, properties: {} } as const;
+        const will = {
+          topicName: statusOf(device),
+          payload: Buffer.from('offline'),
+          qos: 0,
+          retain: true,
+          properties: {},
+        } as const;
         await client.connect({ ...login, clientId: nameOf(device), will });
         return client;
       }),
