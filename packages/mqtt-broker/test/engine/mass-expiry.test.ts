@@ -1,10 +1,13 @@
 // The sessions or the Will Delay Intervals of a whole fleet end at once.
 // [alone: hundreds of clients]
 
-import { expect, it } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { durable, settle, useEngine, will } from '../support/engine-fixture.js';
 import { type ClientOptions, ScriptedClient } from '../support/scripted-client.js';
 
+let release = () => {};
+
+afterEach(() => release()); // before the engine closes
 const run = useEngine();
 
 const BOUND = 256;
@@ -21,7 +24,6 @@ async function loseFleet(optionsOf: (name: string) => Partial<ClientOptions>): P
 /** Lets the time pass while the metadata service accepts no write. Returns what ends that. */
 async function becomeDue(ms: number): Promise<() => Promise<void>> {
   const { transact } = run.metaClient;
-  let release = () => {};
   const held = new Promise<void>((resolve) => {
     release = resolve;
   });
@@ -50,11 +52,11 @@ const payloadsOn = ({ received }: ScriptedClient, name: string) =>
 
 it('A bounded number of sessions expire at once, and a client whose expiry has not begun resumes its session', async () => {
   await loseFleet(() => ({ expirySeconds: 10 }));
-  const release = await becomeDue(8000);
+  const resume = await becomeDue(8000);
   expect(run.engine.stats.sessionsExpired).toBe(BOUND);
   const returning = new ScriptedClient(run.clock, durable(LAST)).connect(run.engine);
   await settle();
-  await release();
+  await resume();
   expect((await returning).sessionPresent).toBe(true);
   expect(run.engine.stats).toMatchObject({ sessionsExpired: NAMES.length - 1, sessions: 1 });
 });
@@ -62,13 +64,13 @@ it('A bounded number of sessions expire at once, and a client whose expiry has n
 it('A bounded number of delayed wills are published at once, and a returning client does not cancel its overdue will', async () => {
   const watcher = await watch();
   await loseFleet(delayedWill);
-  const release = await becomeDue(8000);
+  const resume = await becomeDue(8000);
   expect(watcher.received).toHaveLength(BOUND);
   const returning = new ScriptedClient(run.clock, durable(LAST)).connect(run.engine);
   void returning.then((client) => client.publish(`state/${LAST}`, 'online', { retain: true }));
   await settle();
   expect(payloadsOn(watcher, LAST)).toEqual(['offline']);
-  await release();
+  await resume();
   expect(payloadsOn(watcher, LAST)).toEqual(['offline', 'online']);
   expect(watcher.received).toHaveLength(NAMES.length + 1);
 });
@@ -76,11 +78,11 @@ it('A bounded number of delayed wills are published at once, and a returning cli
 it('A delayed will that has waited for others does not replace a newer retained message', async () => {
   const watcher = await watch();
   await loseFleet(delayedWill);
-  const release = await becomeDue(8000);
+  const resume = await becomeDue(8000);
   await run.clock.advanceAndSettle(100);
   (await run.connect({ clientId: 'operator' })).publish(`state/${LAST}`, 'replaced', { retain: true });
   await settle();
-  await release();
+  await resume();
   expect(payloadsOn(watcher, LAST)).toEqual(['replaced', 'offline']);
   expect(payloadsOn(await watch('late'), LAST)).toEqual(['replaced']);
 });
@@ -93,4 +95,15 @@ it('The delayed wills that wait at a crash are published after the restart', asy
   const { received } = await run.connect(durable('watcher'));
   for (let turn = 0; turn < 5; turn++) await settle();
   expect(received.map(({ topic }) => topic).sort()).toEqual(NAMES.map((name) => `state/${name}`).sort());
+});
+
+it('A delayed will that waits at a crash does not replace a newer retained message either', async () => {
+  await loseFleet(delayedWill);
+  await becomeDue(8000);
+  await run.clock.advanceAndSettle(100);
+  (await run.connect({ clientId: 'operator' })).publish(`state/${LAST}`, 'replaced', { retain: true });
+  await settle();
+  await run.clock.advanceAndSettle(100);
+  await run.killAndRestart();
+  expect(payloadsOn(await watch(), LAST)).toEqual(['replaced']);
 });

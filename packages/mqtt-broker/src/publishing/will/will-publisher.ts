@@ -127,6 +127,7 @@ export class WillPublisher {
   async connectionLost(session: Session, elapsedMs: number, onDone: () => Promise<void>): Promise<void> {
     const delayMs = delayMsOf(session);
     if (delayMs <= Math.max(0, elapsedMs)) {
+      if (delayMs > 0) this.#markWaiting(session, elapsedMs - delayMs);
       await this.publish(session, onDone);
       return;
     }
@@ -136,7 +137,7 @@ export class WillPublisher {
     const dueMs = clock.now() + delayMs - elapsedMs;
     const publish = () => {
       session.willTimer = undefined;
-      if (this.#delayed.isFull) this.#markWaiting(session);
+      if (this.#delayed.isFull) this.#markWaiting(session, 0);
       this.#delayed.run(session, async () => {
         if ((await this.publish(session, onDone)) === 'gone') await onDone();
       });
@@ -166,11 +167,11 @@ export class WillPublisher {
     this.#originalDueMs.set(session.will, Math.floor(this.#deps.clock.wallTime() - agoMs) + delayMsOf(session));
   }
 
-  /** Records that a will is due now, but waits for others. */
-  #markWaiting({ will }: Session): void {
+  /** Records that a will became due `agoMs` before now, and is published later than that. */
+  #markWaiting({ will }: Session, agoMs: number): void {
     if (will === undefined) return;
     this.#untried.delete(will);
-    if (!this.#originalDueMs.has(will)) this.#originalDueMs.set(will, this.#deps.clock.wallTime());
+    if (!this.#originalDueMs.has(will)) this.#originalDueMs.set(will, this.#deps.clock.wallTime() - agoMs);
   }
 
   /**
