@@ -828,7 +828,9 @@ export class Connection
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {
       this.#deps.connectionLog.ended(this, end);
-      if (end.mayDefer && end.detach.kind === 'lost') this.#detachWhenThereIsTime(state.link, end.detach);
+      // A program that hears of the end may forget the client, and would then deny its will and its subscriptions.
+      const mayDefer = end.mayDefer && state.tracked === undefined && !this.#deps.hooks.reportsDisconnects;
+      if (mayDefer && end.detach.kind === 'lost') this.#detachWhenThereIsTime(state.link, end.detach);
       else this.#detach(state.link, end.detach);
       this.#deps.hooks.disconnected(this, end.kind === 'disconnect' ? 'disconnect' : 'lost');
       this.#deps.bans?.ended(this.clientId);

@@ -113,6 +113,10 @@ export class HookRunner {
     );
   }
 
+  get reportsDisconnects(): boolean {
+    return this.#deps.hooks.onDisconnected !== undefined;
+  }
+
   disconnected(client: ClientIdentity, end: ConnectionEnd): void {
     notify(
       () => this.#deps.hooks.onDisconnected?.(client, end),

@@ -5,7 +5,7 @@ import { at } from '@robustmq/stdx/at';
 import { until } from '@robustmq/stdx/internal/waits';
 import { BanStore } from '../../src/access/index.js';
 import { type Authenticator, ReasonCode } from '../../src/index.js';
-import { WRITES_MAX } from '../../src/limits/time-sliced-queue.js';
+import { TimeSlicedQueue, WRITES_MAX } from '../../src/limits/time-sliced-queue.js';
 import { SessionStore } from '../../src/sessions/state/session-store.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 
@@ -113,3 +113,30 @@ it.each([
     expect(await nextPayload(worker)).toBe('newer');
   },
 );
+
+it('The wills of expired logins are authorized before the program forgets their clients', async () => {
+  const known = new Set<string>();
+  const authenticate: Authenticator['authenticate'] = ({ clientId }) => {
+    known.add(clientId);
+    return { kind: 'accepted', username: 'fleet', expiresAtMs: broker.clock.wallTime() + LOGIN_MS };
+  };
+  const decide = ({ clientId }: { readonly clientId: string }) => (known.has(clientId) ? 'allow' : 'deny');
+  await using broker: TestBroker = await TestBroker.start({
+    hooks: {
+      authenticators: [{ authenticate }],
+      authorizer: { mayPublish: decide, maySubscribe: decide },
+      onDisconnected: ({ clientId }) => void known.delete(clientId),
+    },
+  });
+  const wills: string[] = [];
+  broker.broker.subscribe('status/#', ({ topicName }) => void wills.push(topicName));
+  for (const device of [0, 1, 2]) {
+    const will = { topicName: statusOf(device), payload: Buffer.from('offline'), qos: 0, retain: false } as const;
+    await broker.connect({ clientId: nameOf(device), username: 'fleet', will: { ...will, properties: {} } });
+  }
+  const busy = jest.spyOn(TimeSlicedQueue.prototype, 'isCongested', 'get').mockReturnValue(true);
+  expire(broker);
+  busy.mockRestore();
+  await broker.advance(1000);
+  expect(wills.sort()).toEqual([0, 1, 2].map(statusOf));
+});
