@@ -64,8 +64,9 @@ function read(socket, onPacket, onMessage) {
 }
 
 function runDevices(part, first, count) {
-  // Real devices take no CPU time from the server. Impatient ones need its priority to exceed its capacity.
-  if (role === 'patient') setPriority(10);
+  // Real devices take no CPU time from the server. Impatient ones need its priority to exceed its capacity, and
+  // those with TLS to finish their handshakes in time.
+  if (role === 'patient' && !secureContext) setPriority(10);
   const totals = { ready: 0, refused: 0, commands: 0, sessionsLost: 0 };
   const acknowledged = [];
   const idOf = (number) => `device-${((number * 2_654_435_761) >>> 0).toString(16)}`; // in no order
