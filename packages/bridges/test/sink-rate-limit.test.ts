@@ -22,17 +22,31 @@ it.each([1, 6])('a limit of one request a second, with a burst of %i, gets large
   expect(await sentOf(2000, 60, ({ clock }) => rateLimit(clock, () => 1, burst))).toBe(2000);
 });
 
-it.each([10, 50])('a limit of ten messages a second, with a burst of %i, gets batches that pass', async (burst) => {
-  const limit = ({ clock }: TwoBrokers): Service => {
-    let tokens = burst;
-    let filledMs = clock.now();
-    return async ({ ids }) => {
-      tokens = Math.min(burst, tokens + (clock.now() - filledMs) / 100);
-      filledMs = clock.now();
-      if (tokens < ids.length) return { status: 429 };
-      tokens -= ids.length;
-      return {};
-    };
+/** Allows ten messages a second. */
+function messageLimit({ clock }: TwoBrokers, burst: number): Service {
+  let tokens = burst;
+  let filledMs = clock.now();
+  return async ({ ids }) => {
+    tokens = Math.min(burst, tokens + (clock.now() - filledMs) / 100);
+    filledMs = clock.now();
+    if (tokens < ids.length) return { status: 429 };
+    tokens -= ids.length;
+    return {};
   };
-  expect(await sentOf(2000, 400, limit)).toBe(2000);
+}
+
+it.each([10, 50])('a limit of ten messages a second, with a burst of %i, gets batches that pass', async (burst) => {
+  expect(await sentOf(2000, 400, (two) => messageLimit(two, burst))).toBe(2000);
+});
+
+it("a topic's batch shrinks to a limit on messages, although the requests of another topic pass", async () => {
+  await using two = await TwoBrokers.start();
+  const { createSink, stored } = webhookTarget(two.clock, messageLimit(two, 20), { batch: 100 });
+  await two.startBridge({ url: ['http://target'], out: ['t/#'] }, { createSink });
+  const publish = (topicName: string, id: number | string) =>
+    two.edge.broker.publish({ topicName, payload: payloadOf(id), qos: 1 });
+  await Promise.all(Array.from({ length: 300 }, (_, n) => publish('t/log', n)));
+  for (let second = 0; second < 150; second++)
+    await Promise.all([second % 5 === 0 && publish('t/heartbeat', 'beat'), two.clock.advanceAndSettle(1000)]);
+  expect(stored().filter((id) => id !== 'beat')).toHaveLength(300);
 });

@@ -206,13 +206,16 @@ export class SendQueue<Item extends Queued> {
   }
 
   #onThrottled(batch: readonly Item[], flight: Flight, { afterMs = 0, isBisecting }: Deferral, nowMs: number): void {
-    const isRepeated = this.#retries.get(at(batch, 0).lane)?.deferral.cause === 'throttled';
+    const retry = this.#retries.get(at(batch, 0).lane);
+    const isRepeated = retry?.deferral.cause === 'throttled';
     this.#pacer.onThrottled(flight.startedMs, afterMs, isRepeated, nowMs);
     this.#excused.add(batch);
     if (batch.length === 1) return;
     // A limit on requests needs large batches. So a batch shrinks only if it might never pass: the sink needs more
     // requests to bisect it than the limit allows, or the limit counts messages.
-    const { count, ms } = this.#pacer.pauses;
+    // The pauses of its lane count too, because the small requests of other lanes may pass meanwhile.
+    const ofLane = isRepeated ? { count: retry.attempts + 1, ms: BACKOFF_MS.first * 2 ** retry.attempts } : undefined;
+    const { count, ms } = ofLane && ofLane.count > this.#pacer.pauses.count ? ofLane : this.#pacer.pauses;
     if (count === SHRINK_AFTER && ms >= CAP.pausedMsMin)
       this.#window.capAt(flight.bytes / 2, nowMs + Math.min(CAP.times * ms, CAP.msMax));
     if (isBisecting || count >= SHRINK_AFTER) this.#window.shrinkTo(flight.bytes / 2);
