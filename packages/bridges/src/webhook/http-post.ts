@@ -1,5 +1,6 @@
 // The HTTP client for webhooks. It uses node:http, because `fetch` does not accept custom certificates.
 
+import dns, { type LookupAddress } from 'node:dns';
 import {
   type ClientRequest,
   Agent as HttpAgent,
@@ -8,6 +9,7 @@ import {
   request as requestHttp,
 } from 'node:http';
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
+import type { LookupFunction } from 'node:net';
 import type { Clock } from '@robustmq/stdx/clock';
 import { TCP_OPTIONS } from '../contract/tcp-options.js';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
@@ -31,12 +33,19 @@ export class HttpPost {
   readonly #tls: TlsFiles;
   readonly #clock: Clock;
   readonly #agent: HttpAgent | HttpsAgent;
+  /** The address that has worked after another failed. Otherwise each connection would wait for that one again. */
+  #preferredAddress: string | undefined;
 
   constructor(url: URL, tls: TlsFiles, clock: Clock) {
     this.#clock = clock;
     this.#url = url;
     this.#tls = tls;
-    const options = { ...TCP_OPTIONS, keepAlive: true };
+    const rank = ({ address }: LookupAddress): number => (address === this.#preferredAddress ? 0 : 1);
+    const lookup: LookupFunction = (host, given, done) =>
+      dns.lookup(host, given, (error, found, family) =>
+        done(error, Array.isArray(found) ? found.toSorted((a, b) => rank(a) - rank(b)) : found, family),
+      );
+    const options = { ...TCP_OPTIONS, keepAlive: true, lookup };
     this.#agent = url.protocol === 'https:' ? new HttpsAgent(options) : new HttpAgent(options);
   }
 
@@ -65,7 +74,11 @@ export class HttpPost {
     return new Promise((resolve, reject) => {
       const open = this.#url.protocol === 'https:' ? requestHttps : requestHttp;
       const request = open(this.#url, { method: 'POST', ...more, headers, agent: this.#agent });
-      request.on('response', (response) => readResponse(response).then(resolve, reject));
+      request.on('response', (response) => {
+        const { autoSelectFamilyAttemptedAddresses: attempted, remoteAddress } = response.socket;
+        if (attempted?.length > 1) this.#preferredAddress = remoteAddress;
+        readResponse(response).then(resolve, reject);
+      });
       request.on('error', (error: NodeJS.ErrnoException) => {
         const isReset = error.code === 'ECONNRESET' || error.code === 'EPIPE';
         reject(isReset ? new NoResponse(error.message, { wasIdle: request.reusedSocket }) : error);
