@@ -78,6 +78,8 @@ export class SendQueue<Item extends Queued> {
   #turn: readonly Item[] | undefined;
   /** The latest timeout or throttled request, and how many there have been since the last success. */
   #overload: (Stall<Item> & { count: number }) | undefined;
+  /** The throttled batches since one of at least half their size has passed, and the size of the latest. */
+  #refused = { count: 0, bytes: 0 };
   #items: Item[] = [];
   #consecutiveFailures = 0;
   #noRetryBeforeMs = 0;
@@ -192,6 +194,7 @@ export class SendQueue<Item extends Queued> {
       this.#window.onSuccess(flight, nowMs);
       this.#pacer.onSuccess(flight.startedMs);
       if (this.#overload) this.#overload.count = 0;
+      if (2 * flight.bytes >= this.#refused.bytes) this.#refused.count = 0;
     }
     this.#window.end(flight);
     this.#flights.delete(batch);
@@ -213,9 +216,11 @@ export class SendQueue<Item extends Queued> {
     if (batch.length === 1) return;
     // A limit on requests needs large batches. So a batch shrinks only if it might never pass: the sink needs more
     // requests to bisect it than the limit allows, or the limit counts messages.
-    // The pauses of its lane count too, because the small requests of other lanes may pass meanwhile.
-    const ofLane = isRepeated ? { count: retry.attempts + 1, ms: BACKOFF_MS.first * 2 ** retry.attempts } : undefined;
-    const { count, ms } = ofLane && ofLane.count > this.#pacer.pauses.count ? ofLane : this.#pacer.pauses;
+    // The refusals of its lane count too, unless a similar batch has passed: those of other lanes may be much smaller.
+    this.#refused = { count: this.#refused.count + 1, bytes: flight.bytes };
+    const ofLane = isRepeated ? Math.min(retry.attempts + 1, this.#refused.count) : 0;
+    const { pauses } = this.#pacer;
+    const { count, ms } = ofLane > pauses.count ? { count: ofLane, ms: BACKOFF_MS.first * 2 ** (ofLane - 1) } : pauses;
     if (count === SHRINK_AFTER && ms >= CAP.pausedMsMin)
       this.#window.capAt(flight.bytes / 2, nowMs + Math.min(CAP.times * ms, CAP.msMax));
     if (isBisecting || count >= SHRINK_AFTER) this.#window.shrinkTo(flight.bytes / 2);
