@@ -7,7 +7,7 @@ import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { ReadStream } from './stream-reader-interface.js';
 
 export interface SinkMessage {
-  /** A unique id that stays the same when the message is resent. */
+  /** Stays the same when the bridge resends the message, or its producer does so with an idempotency key. */
   readonly id: string;
   /** The filter of the subscription that delivered the message. */
   readonly filter: string;

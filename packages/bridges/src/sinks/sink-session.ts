@@ -5,7 +5,6 @@
 //   - An exception does not count as a rejection. It ends the session, and the next session resends the messages.
 //   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts.
 
-import { hash } from 'node:crypto';
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
 import { ageOf, type Timer } from '@robustmq/stdx/clock';
@@ -22,6 +21,7 @@ import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/re
 import type { WasRouted } from '../queue/replaced-routes.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
 import { LocalBrokerReader, type SourceMessage } from './local-broker-reader.js';
+import { messageIdOf } from './message-id.js';
 import { type Queued, SendQueue } from './send-queue.js';
 
 export interface SinkSessionOptions {
@@ -425,16 +425,6 @@ class RoutedMessage implements SinkMessage {
   }
 
   get id(): string {
-    return idOf(this.#from, this.#clusterId);
+    return messageIdOf(this.#from, this.#clusterId);
   }
-}
-
-/**
- * Derives the id from the log position, because packet ids change after a restart. A QoS 0 message outside a stream has
- * no position, and is sent only once.
- */
-function idOf({ message, publishedAtMs, position }: SourceMessage, clusterId: string): string {
-  if (position !== undefined) return `${clusterId}-${position}-${publishedAtMs.toString(36)}`;
-  const where = Buffer.from(`${clusterId} ${publishedAtMs} ${message.topicName}\0`);
-  return hash('sha256', Buffer.concat([where, message.payload]), 'hex').slice(0, 32);
 }

@@ -1,5 +1,6 @@
 // The connection code that the bridges share with connect(). It is not a public API.
 
+export { isRefusedMessage } from '../access/reserved-topics.js';
 export { tryEachAddress } from '../api/client/address-failover.js';
 export {
   ClientConnection,
@@ -9,4 +10,5 @@ export {
 } from '../api/client/client-connection.js';
 export { type DialOptions, dialSocket, dialUrl, isMqttUrl } from '../api/client/dial-socket.js';
 export { INBOUND_REASON_PREFIX } from '../protocol/dead-letter-format.js';
+export { idempotencyKeyOf } from '../protocol/idempotency-key.js';
 export { intersectionOf, overlaps } from '../protocol/topic-filter.js';

@@ -1,0 +1,28 @@
+// The id by which a target recognizes a repeated message.
+
+import { createHash } from 'node:crypto';
+import { idempotencyKeyOf, isRefusedMessage } from '@robustmq/mqtt-broker/client/internal';
+import { refusedAtMsOf } from '../contract/dead-letter-format.js';
+import type { SourceMessage } from './local-broker-reader.js';
+
+/**
+ * A producer may store a keyed message twice, so its id follows from its content. Dead letters are the exception: each
+ * reports a failure of its own, and a target may remember its rejection of one that is resent.
+ *
+ * Other ids derive from the log position, because packet ids change after a restart. A QoS 0 message outside a stream
+ * has no position, and is sent only once.
+ */
+export function messageIdOf(
+  { message, publishedAtMs, position }: Pick<SourceMessage, 'message' | 'publishedAtMs' | 'position'>,
+  clusterId: string,
+): string {
+  const { topicName, payload, properties } = message;
+  const key = idempotencyKeyOf(properties);
+  if (key !== undefined && refusedAtMsOf(message) === undefined && !isRefusedMessage(topicName))
+    return digestOf(JSON.stringify([clusterId, topicName, key]), payload);
+  if (position !== undefined) return `${clusterId}-${position}-${publishedAtMs.toString(36)}`;
+  return digestOf(`${clusterId} ${publishedAtMs} ${topicName}\0`, payload);
+}
+
+const digestOf = (prefix: string, payload: Buffer): string =>
+  createHash('sha256').update(prefix).update(payload).digest('hex').slice(0, 32);
