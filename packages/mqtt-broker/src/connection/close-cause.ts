@@ -29,6 +29,8 @@ export function endByDisconnect(packet: DisconnectPacket, expiryInConnect: numbe
   }
   const sessionExpirySeconds = asked === undefined ? undefined : Math.min(asked, expiryMax);
   const keepsWill = packet.reasonCode !== ReasonCode.normalDisconnection; // [MQTT-3.14.4-3]
-  const by = isFailure(packet.reasonCode) ? 'client' : 'orderly';
+  // 0x93 says that the client had no room for a message, which is no failure of that message.
+  const isBusy = packet.reasonCode === ReasonCode.receiveMaximumExceeded;
+  const by = isBusy ? 'broker' : isFailure(packet.reasonCode) ? 'client' : 'orderly';
   return { kind: 'disconnect', by, detach: { kind: 'disconnect', keepsWill, sessionExpirySeconds } };
 }

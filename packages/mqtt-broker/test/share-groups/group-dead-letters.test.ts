@@ -134,6 +134,8 @@ describe('A dead letter', () => {
   it.each([
     [ReasonCode.normalDisconnection, 0],
     [ReasonCode.unspecifiedError, 1],
+    [ReasonCode.receiveMaximumExceeded, 0],
+    [ReasonCode.quotaExceeded, 1],
   ])('after DISCONNECT with reason code %i is stored %i times', async (reasonCode, letters) => {
     await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
     const worker = await subscriber('worker');

@@ -27,7 +27,7 @@ export interface ClientObserver {
  *   - `orderly`: the client sent DISCONNECT without an error code.
  *   - `client`: it vanished, timed out, broke the protocol or reported an error. This includes a takeover, which may be
  *     a crashed client that returns.
- *   - `broker`: a failure or a limit of the broker, or credentials that have expired.
+ *   - `broker`: a failure or a limit of the broker, credentials that have expired, or a client without room.
  *   - `operator`: a shutdown, drain, kick or ban.
  */
 export type CloseCause = 'orderly' | 'client' | 'broker' | 'operator';
