@@ -31,6 +31,11 @@ const prefix: Handler = (client, packet, done) => {
   done(null);
 };
 const stamp: Handler = (_client, packet, done) => done(void Object.assign(packet, { payload: 'stamped' }));
+const restamp: Handler = (_client, packet, done) => done(void Object.assign(packet, { payload: 'restamped' }));
+const both =
+  (first: Handler, second: Handler): Handler =>
+  (client, packet, done) =>
+    first(client, packet, () => second(client, packet, done));
 const allow: Handler = (_client, _packet, done) => done(null);
 const deny: Handler = (_client, _packet, done) => done(new Error('no'));
 const fail: Handler = () => {
@@ -72,6 +77,16 @@ describe.each([
     ['takes a change that is made only when it is due', allow, prefix, ['north/door off']],
     ['keeps the payload of CONNECT', stamp, allow, ['door stamped']],
     ['takes a later topic if only its payload was changed', stamp, prefix, ['north/door off']],
+    ['takes a later payload', stamp, restamp, ['door restamped']],
+    [
+      'takes a later payload for the same new topic',
+      both(prefix, stamp),
+      both(prefix, restamp),
+      ['north/door restamped'],
+    ],
+    ['ignores a later payload for its original topic', prefix, restamp, ['north/door off']],
+    ['ignores a later payload for another topic', prefix, both(moveTo('south/door'), restamp), ['north/door off']],
+    ['ignores an asynchronous later payload', stamp, later(restamp), ['door stamped']],
     ['is withheld by a denial', prefix, deny, []],
     ['keeps the asynchronous verdict of CONNECT', later(prefix), later(deny), ['north/door off']],
     ['is withheld by an exception', prefix, fail, []],

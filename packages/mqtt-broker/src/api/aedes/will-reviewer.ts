@@ -136,10 +136,11 @@ export class WillReviewer {
 }
 
 /**
- * A handler may need what the program learns about the client after CONNECT. So its second answer applies if the first
- * changed nothing, or if only the second changes the topic.
+ * A handler may need the time, or what the program learns about the client after CONNECT. So its second answer applies
+ * if it changes the will, unless it disagrees with the first about a new topic, which may be another tenant's.
  */
 function replacesStored(answer: Answer, { topicName }: Will, { original }: WillReview): boolean {
   if (original === undefined) return true;
-  return original.topicName === topicName && typeof answer !== 'string' && answer.topicName !== topicName;
+  if (typeof answer === 'string' || answer === original) return false;
+  return answer.topicName === topicName || original.topicName === topicName;
 }
