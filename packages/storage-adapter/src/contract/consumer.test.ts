@@ -91,6 +91,28 @@ describe.each([
     },
   );
 
+  it('with until, ignores the records that are appended during an outage, and commits the others', async () => {
+    await storage.append('s', [{ payload: 'g' }]);
+    let reads = 0;
+    fault = (call) => call === 'read' && ++reads === 2 && 'UNAVAILABLE';
+    options = { ...options, until: 'now' };
+    const seen = consumeAll();
+    await clock.advanceAndSettle(0);
+    await storage.append('s', [{ payload: 'h' }]);
+    await clock.advanceAndSettle(1000);
+    expect([await seen, errors, commits.at(-1)]).toEqual(['abcdefg', ['UNAVAILABLE'], 7]);
+  });
+
+  it('with until, ends at a gap before the log end, and refuses an offset beyond it', async () => {
+    options = { ...options, until: 'now' };
+    const read = jest.spyOn(storage as never as { _read(): unknown }, '_read');
+    read.mockImplementation(async () => ({ records: [], next: 6, end: 6 }));
+    expect(await consumeAll()).toBe('');
+    jest.spyOn(storage, 'committedOffsets').mockResolvedValue([{ shard: 's', offset: 7 }] as never);
+    expect(await consumeAll()).toBe(' OFFSET_OUT_OF_RANGE');
+    expect(() => storage[method]('s', { group: 'g', until: 'today' as never })).toThrow('until is "today"');
+  });
+
   it.each(['offsets', 'read', 'commit'])(
     'throws a permanent error in %s, and any error without retry',
     async (failing) => {

@@ -29,7 +29,11 @@ export const BY_PAGE: Granularity<ReadResult> = {
   offsetAfter: ({ next }) => next,
 };
 
+/** Includes empty pages, which show that a gap has been passed. */
+const EVERY_PAGE: Granularity<ReadResult> = { split: (page) => [page], offsetAfter: BY_PAGE.offsetAfter };
+
 interface ConsumerOptions {
+  readonly until: 'now' | undefined;
   readonly signal: AbortSignal | undefined;
   readonly onTrimmed: ((from: Offset, logStart: Offset) => void) | undefined;
   readonly retry: boolean;
@@ -37,16 +41,21 @@ interface ConsumerOptions {
 }
 
 /** The storage's operations on one shard and group. */
-interface ConsumerDeps<Value> extends Pick<Granularity<Value>, 'offsetAfter'> {
+interface ConsumerDeps<Value> {
+  readonly granularity: Granularity<Value>;
   readonly clock: Clock;
   /** Aborts when the storage begins to close. */
   readonly closing: AbortSignal;
   /** The storage waits for these before it closes its driver. */
   readonly committers: Set<OffsetCommitter>;
   committed(): Promise<Offset | undefined>;
-  logStart(): Promise<Offset>;
+  describe(): Promise<{ readonly logStart: Offset; readonly end: Offset }>;
   incarnation(): Promise<string | undefined>;
-  follow(from: Offset, options: Pick<ConsumerOptions, 'signal' | 'onTrimmed'>): AsyncIterable<Value>;
+  follow<Item>(
+    by: Granularity<Item>,
+    from: Offset,
+    options: Pick<ConsumerOptions, 'signal' | 'onTrimmed'>,
+  ): AsyncIterable<Item>;
   commit(offset: Offset): Promise<void>;
   /** Calls the listener with an error if the shard is deleted or taken over. Returns a function that unsubscribes. */
   subscribe(listener: (error?: StorageError) => void): () => void;
@@ -54,14 +63,16 @@ interface ConsumerDeps<Value> extends Pick<Granularity<Value>, 'offsetAfter'> {
 
 export async function* consumeShard<Value>(
   shard: ShardId,
-  { signal, onTrimmed, retry, onError }: ConsumerOptions,
+  { until, signal, onTrimmed, retry, onError }: ConsumerOptions,
   deps: ConsumerDeps<Value>,
 ): AsyncGenerator<Value> {
-  const { clock, closing, committers, incarnation } = deps;
+  const { clock, closing, committers, incarnation, granularity } = deps;
   using stop = new LinkedAbortController(signal, closing);
   const retries = retry ? new ConsumerRetries(shard, { clock, stop: stop.signal, incarnation, onError }) : undefined;
   let gone: StorageError | undefined;
   let next: Offset | undefined;
+  /** With `until`, the log end at the start, which a retry keeps. */
+  let end: Offset | undefined;
   let unsubscribe: (() => void) | undefined;
 
   const committer = new OffsetCommitter(async (offset) => {
@@ -75,6 +86,7 @@ export async function* consumeShard<Value>(
   const skipTrimmed = (from: Offset, logStart: Offset): void => {
     onTrimmed?.(from, logStart);
     advance(logStart);
+    if (end !== undefined && logStart >= end) stop.abort();
   };
   async function* read(): AsyncGenerator<Value> {
     next ??= await deps.committed();
@@ -83,14 +95,29 @@ export async function* consumeShard<Value>(
       gone ??= error;
       stop.abort(error);
     });
-    next ??= await deps.logStart();
-    yield* deps.follow(next, { signal: stop.signal, onTrimmed: onTrimmed && skipTrimmed });
+    next ??= (await deps.describe()).logStart;
+    const following = { signal: stop.signal, onTrimmed: onTrimmed && skipTrimmed };
+    if (until === undefined) return yield* deps.follow(granularity, next, following);
+    end ??= (await deps.describe()).end;
+    if (next === end) return;
+    if (next > end)
+      throw new StorageError(
+        'OFFSET_OUT_OF_RANGE',
+        `the committed offset ${next} of shard ${shard} is beyond its end, ${end}`,
+      );
+    for await (const page of deps.follow(EVERY_PAGE, next, following)) {
+      for (const value of granularity.split(below(page, end))) {
+        if (stop.signal.aborted) return;
+        yield value;
+      }
+      if (page.next >= end) return;
+    }
   }
 
   if (retry) committers.add(committer);
   try {
     for await (const value of retries?.resuming(read) ?? read()) {
-      const after = deps.offsetAfter(value);
+      const after = granularity.offsetAfter(value);
       yield value;
       advance(after);
     }
@@ -105,4 +132,8 @@ export async function* consumeShard<Value>(
     unsubscribe?.();
     committer.failed.throwIfAborted();
   }
+}
+
+function below(page: ReadResult, end: Offset): ReadResult {
+  return page.next <= end ? page : { ...page, records: page.records.filter(({ offset }) => offset < end), next: end };
 }

@@ -124,6 +124,8 @@ export interface FollowOptions extends WatchOptions {
 export interface ConsumeOptions extends Omit<FollowOptions, 'from'> {
   /** The consumer's name, under which its offset is committed. */
   readonly group: string;
+  /** `now` ends the loop after the records that existed when it began. Default: it waits for new records. */
+  readonly until?: 'now' | undefined;
   /**
    * Retries reads and commits one second after a transient error, for as long as the loop runs. When the loop ends or the
    * storage closes, one last attempt commits what is finished. Default: false, so any error ends the loop.
@@ -155,7 +157,7 @@ export const TOMBSTONE_MS = 24 * 60 * 60 * 1000;
 /** The concurrency for drivers that read each group's offsets separately. */
 const GROUPS_READ_TOGETHER = 256;
 
-const CONSUME_OPTIONS = ['group', 'signal', 'onTrimmed', 'retry', 'onError'];
+const CONSUME_OPTIONS = ['group', 'until', 'signal', 'onTrimmed', 'retry', 'onError'];
 const OPTIONS = {
   'createShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
   'ensureShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
@@ -580,12 +582,13 @@ export abstract class ShardStorage implements AsyncDisposable {
     given: ConsumeOptions,
   ): AsyncGenerator<Value> {
     const shard = this.#target(name);
-    const { signal, onTrimmed, retry = false, onError } = check.object('options', given);
+    const { until, signal, onTrimmed, retry = false, onError } = check.object('options', given);
     this.#checkOptions(call, given);
     if (onTrimmed !== undefined) check.function('onTrimmed', onTrimmed);
     if (onError !== undefined) check.function('onError', onError);
     const group = parseGroup(given.group);
     const options = {
+      until: until === undefined ? undefined : check.oneOf('until', until, ['now']),
       signal: check.signal('signal', signal),
       onTrimmed,
       retry: check.boolean('retry', retry),
@@ -595,11 +598,11 @@ export abstract class ShardStorage implements AsyncDisposable {
       clock: this.#clock,
       closing: this.#closing.signal,
       committers: this.#committers,
-      offsetAfter: granularity.offsetAfter,
+      granularity,
       committed: async () => (await this.committedOffsets(group)).find((entry) => entry.shard === shard)?.offset,
-      logStart: async () => (await this.describeShard(shard)).logStart,
+      describe: () => this.describeShard(shard),
       incarnation: () => this.shardIncarnation(shard),
-      follow: (from, following) => this.#iterate(shard, granularity, from, following),
+      follow: (by, from, following) => this.#iterate(shard, by, from, following),
       commit: (offset) =>
         this.#state === 'open'
           ? this.commitOffsets(group, [{ shard, offset }])

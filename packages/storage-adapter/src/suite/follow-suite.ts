@@ -66,6 +66,38 @@ export function followSuite(context: SuiteContext): void {
       expect(await context.storage.committedOffsets('upload')).toEqual([{ shard, offset: 2 }]);
     });
 
+    for (const method of ['consume', 'consumePages'] as const) {
+      const consumeAll = async (shard: ShardId, options: object, onValue = async (): Promise<unknown> => undefined) => {
+        const seen: string[] = [];
+        for await (const value of context.storage[method](shard, { group: 'nightly', until: 'now', ...options })) {
+          seen.push(...texts('records' in value ? value.records : [value]));
+          await onValue();
+        }
+        return seen.join('');
+      };
+
+      for (const retry of [false, true])
+        it(`ends ${method}() after the records that existed, and commits them${retry ? ', with retry' : ''}`, async () => {
+          const shard = await context.shard();
+          expect(await consumeAll(shard, { retry })).toBe('');
+          await context.append(shard, 'a', 'b');
+          let later: Promise<unknown> | undefined;
+          expect(await consumeAll(shard, { retry }, () => (later ??= context.append(shard, 'c')))).toBe('ab');
+          expect(await context.storage.committedOffsets('nightly')).toEqual([{ shard, offset: 2 }]);
+          expect([await consumeAll(shard, { retry }), await consumeAll(shard, { retry })]).toEqual(['c', '']);
+        });
+
+      it(`ends ${method}() if all records that existed are trimmed`, async () => {
+        const shard = await context.shard();
+        await context.append(shard, 'a', 'b');
+        await context.storage.commitOffsets('nightly', [{ shard, offset: offset(1) }]);
+        await context.storage.trim(shard, 2);
+        expect(await codeOf(consumeAll(shard, {}))).toBe('OFFSET_OUT_OF_RANGE');
+        expect(await consumeAll(shard, { onTrimmed: () => {} })).toBe('');
+        expect(await context.storage.committedOffsets('nightly')).toEqual([{ shard, offset: 2 }]);
+      });
+    }
+
     it('delivers existing and new records from all writers, once and in order, until stopped', async () => {
       const [one = context.storage, other = one] = await context.openMany(2);
       const shard = await context.shard();
