@@ -6,6 +6,7 @@ import { disconnectClient, getClient, listClients } from '../src/operations/clie
 import {
   dismissDeadLetters,
   getDeadLetter,
+  listDeadLetters,
   listRetryingJobs,
   retryDeadLetters,
 } from '../src/operations/dead-letters.js';
@@ -43,7 +44,8 @@ it('creates, changes and deletes a queue, and previews what that deletes', async
 /** Creates the queue with a dead letter for each topic. */
 async function failJobs({ broker: test }: DashboardFixture, topics: readonly string[]): Promise<string[]> {
   const worker = await test.broker.work(group, 'jobs/#', () => Promise.reject(new Error('bad')), { deliveriesMax: 1 });
-  for (const topicName of topics) await test.broker.publish({ topicName, payload: topicName, qos: 1 });
+  for (const topicName of topics)
+    await test.broker.publish({ topicName, payload: topicName, qos: 1, idempotencyKey: `key of ${topicName}` });
   await test.advance('5s');
   await worker.close();
   return (await test.broker.queues.deadLetters(group)).items.map(({ id }) => id);
@@ -108,6 +110,26 @@ it('shows a user only the payloads that its access rules allow', async () => {
   expect((await api.call(stream)).body.items).toHaveLength(2);
   const history = { method: 'GET', path: '/topics/{topic}/history' } as const;
   expect((await api.call(history, { topic: '$refused/$share/workers/jobs/b' }, { cookie })).status).toBe(403);
+});
+
+it('lists the key of a dead letter only to callers who may read its payload', async () => {
+  await using api = await DashboardFixture.start({
+    broker: { auth: { acl: { rules: ['allow subscribe user=reader jobs/a', 'allow subscribe user=viewer #'] } } },
+  });
+  await api.logIn();
+  await failJobs(api, ['jobs/a', 'jobs/b']);
+  const keysFor = async (options = {}) =>
+    (await api.call(listDeadLetters, { name: group }, options)).body.items.map(
+      (one: object) => Object(one).idempotencyKey,
+    );
+  const keysOf = async (name: string, role: 'view' | 'read') => {
+    await new AccessStore(api.meta).setUser(name, 'secret', { role });
+    const { value } = await new LoginSessions(api.meta, api.broker.clock).sign({ name });
+    return await keysFor({ cookie: `${api.cookie?.split('=')[0]}=${value}` });
+  };
+  expect(await keysFor()).toEqual(['key of jobs/a', 'key of jobs/b']);
+  expect(await keysOf('reader', 'read')).toEqual(['key of jobs/a', undefined]);
+  expect(await keysOf('viewer', 'view')).toEqual([undefined, undefined]);
 });
 
 it('dismisses only the dead letters that its preview has counted', async () => {

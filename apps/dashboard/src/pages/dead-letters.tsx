@@ -89,7 +89,11 @@ export function DeadLetters({ name, onChange }: { name: string; onChange: () => 
       {data && total === 0 && (
         <p class="dim">{topicFilter ? 'No dead letter matches.' : 'There are no dead letters.'}</p>
       )}
-      <DataTable columns={[{ name: 'Job', cell: idCell }, ...COLUMNS]} items={items} keyOf={({ id }) => id} />
+      <DataTable
+        columns={[{ name: 'Job', cell: idCell }, ...(items.some((one) => one.idempotencyKey) ? [KEY] : []), ...COLUMNS]}
+        items={items}
+        keyOf={({ id }) => id}
+      />
       <div class="row after">
         <PageButtons cursors={cursors} nextCursor={nextCursor} onChange={setCursors} />
         {/* The key closes a confirmation whose selection has changed. */}
@@ -100,6 +104,8 @@ export function DeadLetters({ name, onChange }: { name: string; onChange: () => 
     </section>
   );
 }
+
+const KEY: Column<DeadLetterSummary> = { name: 'Key', cell: ({ idempotencyKey }) => <bdi>{idempotencyKey}</bdi> };
 
 const COLUMNS: readonly Column<DeadLetterSummary>[] = [
   { name: 'Topic', class: 'job-topic', cell: ({ topic }) => <bdi>{topic}</bdi> },
@@ -160,6 +166,7 @@ function OpenLetter({ name, id, onDone }: Pick<ActionsProps, 'name' | 'onDone'> 
           <Facts
             rows={[
               ['Job', id],
+              ['Key', letter.idempotencyKey],
               ['Topic', letter.topic],
               ['Publisher', letter.publisherClientId],
               ['Published', letter.publishedAt && fullTime(letter.publishedAt)],

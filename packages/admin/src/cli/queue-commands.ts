@@ -115,14 +115,17 @@ export const queueCommands: readonly AdminCommand[] = [
         return result(letter, describeDeadLetter(letter));
       }
       const page = await client.call(listDeadLetters, { name, topicFilter, limit: limit ?? 20, cursor });
+      const hasKeys = page.items.some(({ idempotencyKey }) => idempotencyKey !== undefined);
+      const keyCell = (text: string) => (hasKeys ? [escapeLineBreaks(text)] : []);
       const rows = page.items.map((one) => [
         one.id,
+        ...keyCell(one.idempotencyKey ?? '-'),
         one.topic,
         String(one.attempts),
         timeText(one.failedAt),
         escapeLineBreaks(one.reason),
       ]);
-      result(page, table(['ID', 'TOPIC', 'ATTEMPTS', 'FAILED', 'REASON'], rows));
+      result(page, table(['ID', ...keyCell('KEY'), 'TOPIC', 'ATTEMPTS', 'FAILED', 'REASON'], rows));
       for (const text of pageRemarks(page, 'dead letters', topicFilter)) remark(text);
     },
   }),
@@ -214,6 +217,7 @@ function describeQueue(queue: Queue): string[] {
 /** A line break from a worker or publisher could pass for another row. The terminal escapes other control characters. */
 const describeDeadLetter = (letter: DeadLetter): string =>
   fields(letter.id, [
+    ['Key', letter.idempotencyKey && escapeLineBreaks(letter.idempotencyKey)],
     ['Topic', escapeLineBreaks(letter.topic)],
     ['Publisher', letter.publisherClientId],
     ['Published', letter.publishedAt && timeText(letter.publishedAt)],

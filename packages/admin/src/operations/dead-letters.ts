@@ -6,7 +6,7 @@ import { ChangedDeadLetters, DeadLetter, DeadLetterList, RetryingJobList } from 
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
-import { defineOperation } from './operation.js';
+import { defineOperation, hasRole } from './operation.js';
 import { invalidField, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor } from './paging.js';
 import { findCoordinator, queueName } from './share-groups.js';
@@ -58,8 +58,9 @@ export const listDeadLetters = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ name: queueName, topicFilter: topicFilter.optional(), ...PAGE }),
   output: DeadLetterList,
-  run: async (input, { cluster }) => {
-    const page = await ask(cluster, 'dead letters', { ...input, cursor: decodeCursor(input.cursor) });
+  run: async (input, { cluster, caller }) => {
+    const reader = hasRole(caller, 'read') ? { username: caller.username } : undefined;
+    const page = await ask(cluster, 'dead letters', { ...input, cursor: decodeCursor(input.cursor), reader });
     return { ...page, nextCursor: page.nextCursor && encodeCursor(page.nextCursor) };
   },
 });

@@ -7,7 +7,7 @@ import type { Config } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
-import { type Method, Preview, Result, type Role } from '../api-schemas/v2/index.js';
+import { type Method, Preview, Result, Role } from '../api-schemas/v2/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { AuditKind } from './audit-log.js';
 
@@ -20,6 +20,9 @@ export interface Caller {
   /** The remote address, or the host name of a command. */
   readonly address: string;
 }
+
+export const hasRole = (caller: Pick<Caller, 'role'>, role: Role): boolean =>
+  Role.options.indexOf(caller.role) >= Role.options.indexOf(role);
 
 interface MetadataServices {
   /** The name of the running program, for suggested commands. */

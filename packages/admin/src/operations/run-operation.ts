@@ -1,10 +1,10 @@
 // Runs an operation: checks the role, validates the input, applies the effect and writes the audit entry.
 
 import type { z } from 'zod';
-import { type Result, Role } from '../api-schemas/v2/index.js';
+import type { Result, Role } from '../api-schemas/v2/index.js';
 import { type AuditKind, AuditLog } from './audit-log.js';
 import { auditWarning } from './audit-warning.js';
-import type { Caller, Context, Needs, Operation, Services } from './operation.js';
+import { type Caller, type Context, hasRole, type Needs, type Operation, type Services } from './operation.js';
 import { invalidField, invalidInput, OperationError } from './operation-error.js';
 
 export interface Invocation<Level extends Needs> {
@@ -73,8 +73,7 @@ export function checkRole(role: Role, caller: Pick<Caller, 'name' | 'role'> | un
     throw new OperationError('UNAUTHENTICATED', 'You are not logged in.', {
       hint: 'Print a login URL on any node: robust-server dashboard',
     });
-  const rank = (one: Role) => Role.options.indexOf(one);
-  if (rank(caller.role) < rank(role))
+  if (!hasRole(caller, role))
     throw new OperationError(
       'PERMISSION_DENIED',
       `This requires the role ${role}, but ${caller.name} has the role ${caller.role}.`,

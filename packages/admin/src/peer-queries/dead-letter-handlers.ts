@@ -10,10 +10,11 @@ import { toRefusal } from './queue-change-handlers.js';
 
 /** With these limits, a response fits in a message between nodes. */
 const TEXT_LENGTH_MAX = 500;
+const KEY_LENGTH_MAX = 200;
 const PAYLOAD_BYTES_MAX = 256 * KiB;
 
 const refused = (error: unknown) => ({ refusal: toRefusal(error) });
-const cut = (text: string): string => (text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text);
+const cut = (text: string, max = TEXT_LENGTH_MAX): string => (text.length > max ? `${text.slice(0, max)}…` : text);
 
 const toSummary = ({ id, topicName: topic, attempts, failedAtMs, reason }: DeadLetter): DeadLetterSummary => ({
   id,
@@ -23,12 +24,25 @@ const toSummary = ({ id, topicName: topic, attempts, failedAtMs, reason }: DeadL
   reason,
 });
 
+/** A caller without a user name has no access rules. */
+const whyUnreadable = (broker: RunningBroker, username: string | undefined, topicName: string): string | undefined =>
+  username === undefined ? undefined : broker.whyUnreadable(username, topicName);
+
 export function listDeadLetters(
-  { name, ...query }: Input<'dead letters'>,
-  { queues }: RunningBroker,
+  { name, reader, ...query }: Input<'dead letters'>,
+  broker: RunningBroker,
 ): Promise<QueryResult<'dead letters'>> {
-  const toItem = (one: DeadLetter) => ({ ...toSummary(one), topic: cut(one.topicName), reason: cut(one.reason) });
-  return queues
+  const keyOf = ({ idempotencyKey: key, topicName }: DeadLetter) =>
+    key && reader && whyUnreadable(broker, reader.username, topicName) === undefined
+      ? { idempotencyKey: cut(key, KEY_LENGTH_MAX) }
+      : undefined;
+  const toItem = (one: DeadLetter) => ({
+    ...toSummary(one),
+    ...keyOf(one),
+    topic: cut(one.topicName),
+    reason: cut(one.reason),
+  });
+  return broker.queues
     .deadLetters(name, query)
     .then((page) => ({ result: { ...page, items: page.items.map(toItem) } }), refused);
 }
@@ -41,12 +55,13 @@ export async function readDeadLetter(
   if (letter === undefined)
     return { refusal: { code: 'NOT_FOUND', message: `the queue ${name} has no dead letter ${JSON.stringify(id)}` } };
   if ('refusal' in letter) return letter;
-  const why = username === undefined ? undefined : broker.whyUnreadable(username, letter.topicName);
+  const why = whyUnreadable(broker, username, letter.topicName);
   if (why !== undefined)
     return { refusal: { code: 'PERMISSION_DENIED', message: `the user ${username} may not read this topic: ${why}` } };
   const payload = { payload: letter.payload.subarray(0, PAYLOAD_BYTES_MAX), payloadBytes: letter.payload.length };
   const message = messageOf({ ...letter, ...payload, qos: 1, retain: false }, letter.publishedAtMs);
-  return { result: { summary: toSummary(letter), message } };
+  const { idempotencyKey } = letter;
+  return { result: { summary: { ...toSummary(letter), ...(idempotencyKey && { idempotencyKey }) }, message } };
 }
 
 export async function changeDeadLetters(

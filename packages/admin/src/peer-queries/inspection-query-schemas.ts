@@ -150,6 +150,8 @@ export const INSPECTION_QUERIES = {
       topicFilter: z.string().optional(),
       cursor: z.string().optional(),
       limit: z.number(),
+      /** Set if the caller may read payloads, and so their keys. With a `username`, its access rules apply. */
+      reader: z.object({ username: z.string().optional() }).optional(),
     }),
     answer: z.object({ refusal, result: DeadLetterList.optional() }),
   },

@@ -59,6 +59,10 @@ export type RetryingJobList = z.infer<typeof RetryingJobList>;
 
 export const DeadLetterSummary = z.object({
   id: z.string().describe('The id of the job, which a retry keeps.'),
+  idempotencyKey: z
+    .string()
+    .optional()
+    .describe('The key from its producer. Only for callers who may read its payload.'),
   topic: z.string(),
   attempts: z.number().describe('The failed deliveries since the job was published or last retried.'),
   failedAt: timestamp,
@@ -68,7 +72,7 @@ export type DeadLetterSummary = z.infer<typeof DeadLetterSummary>;
 
 export const DeadLetterList = listOf(DeadLetterSummary)
   .extend({ total: z.number().describe('The matching dead letters on all pages.') })
-  .describe('Oldest first. Topics and reasons are cut after 500 characters.');
+  .describe('Oldest first. Topics and reasons are cut after 500 characters, and keys after 200.');
 export type DeadLetterList = z.infer<typeof DeadLetterList>;
 
 export const DeadLetter = DeadLetterSummary.extend({

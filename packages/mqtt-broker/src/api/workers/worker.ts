@@ -8,6 +8,7 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type RetryOptions, retry, retryUntilAborted } from '@robustmq/stdx/retry';
 import { MqttError } from '../../protocol/errors.js';
+import { idempotencyKeyOf } from '../../protocol/idempotency-key.js';
 import { type Job, JobRunner } from './job-runner.js';
 import type { WorkerQueue } from './worker-host.js';
 import type { WorkContext, WorkHandler } from './worker-types.js';
@@ -107,11 +108,20 @@ export class Worker {
   async #join(): Promise<void> {
     const { clock, withHost, abortedMsMax } = this.#deps;
     const { queue, handler, concurrency } = this.#spec;
-    const onFailure = ({ message, id: jobId, attempt }: Job, err: unknown) =>
+    const onFailure = ({ message, id: jobId, attempt }: Job, err: unknown) => {
+      const idempotencyKey = idempotencyKeyOf(message.properties);
       this.#log.log(
-        { queue: queue.group, topic: message.topicName, jobId, attempt, err },
+        {
+          queue: queue.group,
+          topic: message.topicName,
+          jobId,
+          ...(idempotencyKey && { idempotencyKey }),
+          attempt,
+          err,
+        },
         message.qos === 0 ? 'a handler failed, and its QoS 0 message is not retried' : 'a handler failed',
       );
+    };
     if (abortedMsMax !== undefined) await this.#membership?.runner.awaitAborted(abortedMsMax, this.#closing.signal);
     const runner = new JobRunner(concurrency, { clock, handler, onFailure });
     const onCreated = (consumer: Membership): void => {

@@ -4,6 +4,8 @@ import type { MessageProperties } from '../../protocol/packets.js';
 export interface DeadLetter {
   /** The job's id, which a retry keeps. */
   readonly id: string;
+  /** The key that its producer gave it, if any. */
+  readonly idempotencyKey?: string;
   readonly topicName: string;
   /** The failed deliveries since the job was published or last retried. */
   readonly attempts: number;

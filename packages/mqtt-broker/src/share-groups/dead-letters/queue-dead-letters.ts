@@ -16,6 +16,7 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { ShardConfig, ShardStorage } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import { MqttError } from '../../protocol/errors.js';
+import { idempotencyKeyOf } from '../../protocol/idempotency-key.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
@@ -156,7 +157,9 @@ export class QueueDeadLetters {
       const letters = await this.#deps.shard.read(rest.slice(0, count));
       const items = Array.from(letters, ([{ id, failedAtMs }, { message, attempts, reason }]): DeadLetter => {
         const { topicName, payload, properties, publisherId, publishedAtMs } = message;
-        return { id, topicName, attempts, failedAtMs, reason, payload, properties, publisherId, publishedAtMs };
+        const idempotencyKey = idempotencyKeyOf(properties);
+        const job = { id, ...(idempotencyKey && { idempotencyKey }), topicName };
+        return { ...job, attempts, failedAtMs, reason, payload, properties, publisherId, publishedAtMs };
       });
       return { items, total: entries.length, nextCursor: rest[count]?.offset.toString() };
     });
