@@ -161,10 +161,12 @@ export class Engine implements SessionEngine {
   };
 
   /** Without a queue or a key, the program uses plain publish and subscribe, where having no subscriber is normal. */
-  #warnIfUnmatchedJob({ topicName, qos, retain, properties }: LocalMessage, target: string): void {
+  #warnIfUnmatchedJob(message: LocalMessage, target: string): void {
     const { sharePolicies, dispatcher, unmatchedJobs } = this.#deps;
-    const mayBeJob = qos > 0 && (sharePolicies.hasQueues || idempotencyKeyOf(properties) !== undefined);
-    if (mayBeJob && dispatcher.isUnmatched({ topicName: target, retain })) unmatchedJobs.warn(topicName);
+    const { qos, retain, properties } = message;
+    const mayBeJob = sharePolicies.hasQueues || idempotencyKeyOf(properties) !== undefined;
+    if (qos === 0) unmatchedJobs.onQoS0(message);
+    else if (mayBeJob && dispatcher.isUnmatched({ topicName: target, retain, properties })) unmatchedJobs.warn(message);
   }
 
   subscribe: SessionEngine['subscribe'] = (topicFilter, listener, from = 'all brokers') => {

@@ -126,11 +126,49 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
     await publish(...topics.map((topic) => job(undefined, topic)));
     await publish({ ...job('a', 'state'), retain: true }, { ...job('a', 'reading'), qos: 0 });
     expect(warned()).toEqual(['order/1', '$delayed/9/mail']);
-    await publish(...Array.from({ length: 20 }, (_, i) => job('a', `typo-${i}`)));
+    await publish(...Array.from({ length: 20 }, (_, i) => job(undefined, `typo-${i}`)));
     expect(warned()).toHaveLength(5);
     await test.advance(600_000);
     await publish(job('a', 'order/3'));
     expect(warned().slice(5)).toEqual(['order/3']);
+  });
+
+  it('warns of a keyed job that nothing stores, despite a monitor and other warnings', async () => {
+    await publish(...Array.from({ length: 5 }, (_, i) => job(undefined, `absent-${i}`)));
+    warn.mockClear();
+    test.broker.subscribe('#', () => {});
+    const monitor = await test.connect();
+    await monitor.subscribe('#', { qos: 1 });
+    await publish(
+      job('a'),
+      job('b', 'order/1'),
+      job('c', 'absent-0'),
+      job('d', '$delayed/9/mail'),
+      job(undefined, 'x'),
+    );
+    expect(warned()).toEqual(['order/1', 'absent-0', '$delayed/9/mail']);
+    const properties = { userProperties: [['robustmq-idempotency-key', 'e'] as const] };
+    const stock = await test.connect();
+    stock.publish({ topicName: 'order/2', payload: 'job', qos: 1, properties });
+    expect((await stock.receive('puback')).reasonCode).toBe(0);
+  });
+
+  it('warns of a keyed job at QoS 0', async () => {
+    await publish({ ...job(undefined, 'reading'), qos: 0 }, { ...job('a', 'order/1'), qos: 0 });
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('has QoS 0'), { topic: 'order/1' }]]);
+  });
+
+  it("names a failed job's key in the log and in its dead letter", async () => {
+    const worker = await settled(
+      test,
+      api().work('billing', 'orders/#', () => Promise.reject(new Error('bad'))),
+    );
+    await publish(job('order-17'));
+    await test.advance('5s');
+    expect(warn).toHaveBeenCalledWith('a handler failed', expect.objectContaining({ idempotencyKey: 'order-17' }));
+    const { items } = await settled(test, test.broker.queues.deadLetters('billing'));
+    expect(items).toMatchObject([{ idempotencyKey: 'order-17' }]);
+    await settled(test, worker.close());
   });
 
   it('reports an unknown outcome if only one write of a retained message is refused', async () => {

@@ -113,6 +113,7 @@ export class Publisher {
     const packet = packetOf(message);
     if (this.#unsent.isFull || this.#pendingBytes + packet.payload.length > PENDING_MAX.bytes)
       throw new MqttError('QUOTA_EXCEEDED', 'too many messages wait for the server: await earlier calls of publish()');
+    if (packet.qos === 0) this.#deps.unmatchedJobs.onQoS0(packet);
     this.#pendingBytes += packet.payload.length;
     const isRepeatable = packet.qos === 1 && message.idempotencyKey != null;
     if (!isRepeatable) this.#unrepeatable++;
@@ -211,7 +212,7 @@ export class Publisher {
     if (pending === undefined) return;
     this.#inflight.delete(packetId);
     const { topicName } = pending.packet;
-    if (reasonCode === ReasonCode.noMatchingSubscribers) this.#deps.unmatchedJobs.warn(topicName);
+    if (reasonCode === ReasonCode.noMatchingSubscribers) this.#deps.unmatchedJobs.warn(pending.packet);
     pending.mayBeStored ||= leavesOutcomeUnknown(reasonCode, properties);
     const what = (): string => `the message to ${JSON.stringify(topicName)}`;
     this.#settle(pending, isFailure(reasonCode) ? refusal(what(), reasonCode, properties) : undefined);

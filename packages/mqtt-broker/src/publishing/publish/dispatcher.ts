@@ -8,6 +8,7 @@ import type { CountedTopic } from '../../diagnostics/live-topic-counters.js';
 import type { ConnectionWriteBuffer } from '../../network/buffers/connection-write-buffer.js';
 import { FanOutFrameBuffer } from '../../network/buffers/fan-out-frame-buffer.js';
 import { SMALL_BYTES_MAX } from '../../protocol/frame-reader.js';
+import { idempotencyKeyOf } from '../../protocol/idempotency-key.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../../protocol/publish-frame.js';
 import type { SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
@@ -173,12 +174,18 @@ export class Dispatcher {
     this.#index.forgetReceivers();
   }
 
-  /** Whether nothing in the cluster would receive or keep this message. */
-  isUnmatched({ topicName, retain }: Pick<OutgoingMessage, 'topicName' | 'retain'>): boolean {
+  /** Whether nothing in the cluster would keep or receive this message. A keyed one is a job, which must be kept. */
+  isUnmatched({
+    topicName,
+    retain,
+    properties,
+  }: Pick<OutgoingMessage, 'topicName' | 'retain' | 'properties'>): boolean {
+    if (retain) return false;
     const match = this.match(topicName);
-    if (retain || !match.isEmpty) return false;
     const { kind, peers } = this.audience(match);
-    return kind === 'transient' && peers === undefined && !this.#inProcessSubscribers.matches(topicName);
+    if (kind !== 'transient') return false;
+    if (idempotencyKeyOf(properties) !== undefined) return true;
+    return match.isEmpty && peers === undefined && !this.#inProcessSubscribers.matches(topicName);
   }
 
   hasListeners(): boolean {

@@ -343,7 +343,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * MQTT makes "no matching subscribers" optional, and stock clients get it only where it costs no lookup. A publisher
    * of jobs (worker-protocol.ts) always gets it, because it warns of a job that nothing takes.
    */
-  successCodeOf({ port }: LinkToClient, message: Pick<PublishPacket, 'topicName' | 'qos' | 'retain'>): ReasonCode {
+  successCodeOf(
+    { port }: LinkToClient,
+    message: Pick<PublishPacket, 'topicName' | 'qos' | 'retain' | 'properties'>,
+  ): ReasonCode {
     const isReported = message.qos > 0 && port.resendsUnstored && this.#deps.dispatcher.isUnmatched(message);
     return isReported ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
   }
