@@ -109,7 +109,7 @@ it('a message that only a viewer receives is not reported as undelivered', async
   const say = async (topic: string) => (await api.ask('/publish', { body: { topic, text: 'hi' } })).body.say;
   const [here] = api.brokers;
   here?.broker.admin.messages('hello/#', undefined);
-  expect(await say('hello/world')).toMatch(/^Published\. .* is watching hello\/world/);
+  expect(await say('hello/world')).toBe('Delivered to the subscribe command or the dashboard.');
   here?.broker.admin.topic('other');
   expect(await say('other')).toMatch(/^Not delivered/);
   await here?.advance(4_000);

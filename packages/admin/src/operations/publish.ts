@@ -129,8 +129,7 @@ function describePublish(
   if (missing.length > 0)
     return `Published. No client of a responding node is subscribed to ${topic}.${describeMissing(missing)}`;
   if (stream !== undefined && !retain) return `Stored in the stream ${stream}.`;
-  if (hasViewer)
-    return `Published${retain ? ' and retained' : ''}. The subscribe command or the dashboard is watching ${topic}, but no MQTT client is subscribed.`;
+  if (hasViewer) return `Delivered to the subscribe command or the dashboard${retain ? ', and retained' : ''}.`;
   const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
   return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
 }
