@@ -25,7 +25,10 @@ export type OptionFacts = (OptionRange | OpenRange | Choice) & {
   readonly description: string;
   /** The option's key in the configuration file. Options without a key are available only to embedding applications. */
   readonly setting?: string;
-  /** `on reload`: a running broker applies a new value to clients that connect afterwards. */
+  /**
+   * `on reload`: a running broker applies a new value to clients that connect afterwards. This only describes the
+   * option. What makes a setting reload is `onReload()` in node-runtime's setting-table.ts.
+   */
   readonly changes?: 'on reload';
 };
 
