@@ -5,7 +5,7 @@ import { idempotencyKeyOf } from '../protocol/idempotency-key.js';
 import type { MessageProperties } from '../protocol/packets.js';
 
 const WINDOW_MS = 600_000;
-const LINES_MAX = 5;
+const LINES_MAX = { keyed: 20, unkeyed: 5, qos0: 5 } as const;
 const DELAY_PREFIX = /^\$delayed\/\d+\//;
 
 interface Published {
@@ -15,13 +15,13 @@ interface Published {
 }
 
 /**
- * Warns of jobs that nothing takes. Each kind of warning has its own lines, and each first topic level gets one per
- * window, so that frequent messages to absent devices neither fill the log nor hide a mistyped job.
+ * Warns of jobs that nothing takes. Each kind of warning has its own lines, and each topic prefix gets one per window,
+ * so that frequent messages to absent devices neither fill the log nor hide a mistyped job.
  */
 export class UnmatchedJobLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #levels = { keyed: new Set<string>(), unkeyed: new Set<string>(), qos0: new Set<string>() };
+  readonly #prefixes = { keyed: new Set<string>(), unkeyed: new Set<string>(), qos0: new Set<string>() };
   #windowEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, logger: Logger) {
@@ -36,27 +36,26 @@ export class UnmatchedJobLog {
     const text = isKeyed
       ? `no queue or persistent session matches the topic, so the job ${isDelayed ? 'will not be stored unless one does when it is due' : 'is not stored'}. Correct`
       : `no queue or subscriber matches the topic, so the message ${isDelayed ? 'will be dropped unless one does when it is due' : 'was dropped'}. If it is a job, correct`;
-    this.#log(this.#levels[isKeyed ? 'keyed' : 'unkeyed'], topicName, `${text} the topic, or declare its queue first`);
+    this.#log(isKeyed ? 'keyed' : 'unkeyed', topicName, `${text} the topic, or declare its queue first`);
   }
 
   /** Reports the message if it has a key, because no queue stores QoS 0. */
   onQoS0({ topicName, retain, properties }: Published): void {
     if (retain || idempotencyKeyOf(properties) === undefined) return;
-    this.#log(
-      this.#levels.qos0,
-      topicName,
-      'a job with an idempotencyKey has QoS 0, which no queue stores. Set qos: 1',
-    );
+    this.#log('qos0', topicName, 'a job with an idempotencyKey has QoS 0, which no queue stores. Set qos: 1');
   }
 
-  #log(levels: Set<string>, topicName: string, text: string): void {
+  #log(kind: keyof typeof LINES_MAX, topicName: string, text: string): void {
     if (this.#clock.now() >= this.#windowEndMs) {
       this.#windowEndMs = this.#clock.now() + WINDOW_MS;
-      for (const one of Object.values(this.#levels)) one.clear();
+      for (const one of Object.values(this.#prefixes)) one.clear();
     }
-    const [level = ''] = topicName.replace(DELAY_PREFIX, '').split('/', 1);
-    if (levels.size >= LINES_MAX || levels.has(level)) return;
-    levels.add(level);
+    const levels = topicName.replace(DELAY_PREFIX, '').split('/');
+    // The last level of a job's topic is usually its id.
+    const prefix = shortText(levels.slice(0, kind === 'keyed' && levels.length > 1 ? -1 : 1).join('/'));
+    const prefixes = this.#prefixes[kind];
+    if (prefixes.size >= LINES_MAX[kind] || prefixes.has(prefix)) return;
+    prefixes.add(prefix);
     this.#logger.warn({ topic: shortText(topicName) }, `publish(): ${text}`);
   }
 }

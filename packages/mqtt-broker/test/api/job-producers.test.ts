@@ -153,6 +153,14 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
     expect((await stock.receive('puback')).reasonCode).toBe(0);
   });
 
+  it('warns of a mistyped job although other keyed messages have its first level', async () => {
+    test.broker.subscribe('shop/events/#', () => {});
+    await publish(...Array.from({ length: 30 }, (_, i) => job('a', `shop/events/${i}`)), job('b', 'shop/order/17'));
+    expect(warned()).toEqual(['shop/events/0', 'shop/order/17']);
+    await publish(...Array.from({ length: 30 }, (_, i) => job('a', `shop/${i}/paid`)));
+    expect(warned()).toHaveLength(20);
+  });
+
   it('warns of a keyed job at QoS 0', async () => {
     await publish({ ...job(undefined, 'reading'), qos: 0 }, { ...job('a', 'order/1'), qos: 0 });
     expect(warn.mock.calls).toEqual([[expect.stringContaining('has QoS 0'), { topic: 'order/1' }]]);
