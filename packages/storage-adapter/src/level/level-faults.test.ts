@@ -94,11 +94,14 @@ async function keysLeft(): Promise<string> {
   return keys.map((key) => key.toString('latin1', 0, 1)).join('');
 }
 
-/** Advances time until the keys match, because sweeping runs in the background and across restarts. */
+/**
+ * Advances time until the keys match, because sweeping runs in the background and across restarts. Each look interrupts
+ * it, and its I/O takes real time, so the rounds grow.
+ */
 async function expectKeysInTime(expected: string): Promise<void> {
   let found = '';
-  for (let round = 0; round < 50 && found !== expected; round++) {
-    for (let i = 0; i < 40; i++) await clock.advanceAndSettle(1000);
+  for (let round = 0; round < 20 && found !== expected; round++) {
+    for (let i = 0; i < 40 * (round + 1) ** 2; i++) await clock.advanceAndSettle(1000);
     found = await keysLeft();
   }
   expect(found).toBe(expected);
