@@ -30,6 +30,8 @@ interface BlockedKey {
 
 /** How far reading runs ahead of the members. */
 const READY_MAX = { messages: 64, bytes: MiB };
+/** Dead letters that are read together. Each read verifies a whole batch of storage, which may have a thousand. */
+const LETTERS_MAX = 256;
 const REREAD_MS = 1_000;
 /** The due time of messages that have lost their key. */
 const FIRST = Number.NEGATIVE_INFINITY;
@@ -172,7 +174,7 @@ export class RetrySchedule {
     const room = { ...READY_MAX };
     for (let first = this.#nextDue; first !== undefined && room.messages > 0 && room.bytes > 0; first = this.#nextDue) {
       const { dueMs } = first;
-      const items = this.#takeDue(room);
+      const items = this.#takeDue(room.bytes);
       this.#reading = items;
       const outcomes = await Promise.all(items.map((item) => (item.isLoaded ? 'loaded' : reload(item))));
       const hasFailed = outcomes.includes('failed');
@@ -198,15 +200,15 @@ export class RetrySchedule {
   }
 
   /** Takes one due message, or consecutive dead letters, which share their reads. Only their size is known in advance. */
-  #takeDue(room: typeof READY_MAX): GroupMessage[] {
+  #takeDue(bytesMax: number): GroupMessage[] {
     const items: GroupMessage[] = [];
     let bytes = 0;
     for (let next = this.#nextDue; next !== undefined; next = this.#nextDue) {
-      const isFull = items.length === room.messages || bytes >= room.bytes;
+      const isFull = items.length === LETTERS_MAX || bytes >= bytesMax;
       if (isFull || (items.length > 0 && next.letter === undefined)) break;
       this.#heap.shift();
       items.push(next);
-      bytes += next.letter?.bytes ?? room.bytes;
+      bytes += next.letter?.bytes ?? bytesMax;
     }
     return items;
   }
