@@ -47,7 +47,7 @@ describe('A delayed PUBLISH', () => {
     expect(readsAtDelivery).toEqual([...Array(8).fill(8), 10, 10]);
   });
 
-  it('shares its read with the others that are due, however they are scattered over the log', async () => {
+  it('shares its read with others that are due, even if they are scattered [alone: counts reads]', async () => {
     await using broker = await start();
     const numbers = Array.from({ length: 600 }, (_, n) => n);
     const publish = (n: number) => broker.broker.publish({ topicName: `$delayed/${9 - (n % 3)}/t`, payload: `${n}` });
