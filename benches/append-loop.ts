@@ -1,6 +1,6 @@
 // Runs a closed loop of appends against a store.
 
-import { median } from './samples.js';
+import { median } from './statistics.js';
 
 export const RECORD = Buffer.alloc(256, 'x');
 

@@ -6,10 +6,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Broker, LAUNCHER, robustmq } from './brokers.js';
+import { LoadGenerator } from './load-generator.js';
 import { cpuMicroseconds, elapsedMs } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, type Report } from './section.js';
-import { LoadGenerator } from './workloads.js';
 
 const PAYLOAD_BYTES = 50_000;
 const TIMEOUT_MS = 1_200_000;
@@ -37,7 +37,7 @@ export async function run(context: BenchContext): Promise<Report> {
     const work = async () => {
       const broker = await Broker.start(robustmq());
       const count = (gigabytes * 1e9) / PAYLOAD_BYTES;
-      const flags = `--persistent --no-drain --prefix backlog --pubs 4 --size ${PAYLOAD_BYTES} --count ${count}`;
+      const flags = `--prefix backlog --pubs 4 --size ${PAYLOAD_BYTES} --fill ${count}`;
       await generator.run(flags, { port: broker.port, pids: [broker.process.pid] }, TIMEOUT_MS);
       for (const name of ['create', 'create again']) {
         const create = () => measure(name, ['backup', 'create', '--to', backup, '--data-path', broker.directory]);

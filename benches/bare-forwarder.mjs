@@ -1,20 +1,16 @@
-// A minimal MQTT 3.1.1 forwarder that shows the limit of one Node process: `node bare-forwarder.mjs PORT LOG_FILE`.
+// A minimal MQTT 3.1.1 forwarder for clean sessions: `node bare-forwarder.mjs PORT`.
 //
 // It is not a broker. It handles only what mqload.c sends: exact topics, one subscription per client, QoS 0 and 1.
-// It parses packets in place and writes to each socket once per event-loop iteration. A message for an offline
-// persistent session is appended to the log and acknowledged after fdatasync, with group commit.
+// It parses packets in place and writes to each socket once per event-loop iteration.
 
-import { fdatasync, openSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
 
 const [CONNECT, PUBLISH, SUBSCRIBE, PINGREQ, DISCONNECT] = [1, 3, 8, 12, 14];
-const CLEAN_SESSION = 2;
 /** From this number of subscribers on, QoS 0 messages are buffered once per topic instead of once per socket. */
 const FANOUT_MIN = 8;
 
-const log = openSync(process.argv[3], 'a');
 const puback = Buffer.from([0x40, 2, 0, 0]);
-/** By name: `{ subscribers, fanout, backlog }`. A topic has a backlog while its persistent session is offline. */
+/** By name: `{ subscribers, fanout }`. */
 const topics = new Map();
 const unflushed = [];
 
@@ -56,33 +52,9 @@ function flushAll() {
   unflushed.length = 0;
 }
 
-/** Messages that wait for the next group commit: `{ client, packetId, packet }`. */
-let uncommitted = [];
-let isCommitting = false;
-
-function store(message) {
-  uncommitted.push(message);
-  if (isCommitting) return;
-  isCommitting = true;
-  setImmediate(commit);
-}
-
-function commit() {
-  const group = uncommitted;
-  uncommitted = [];
-  writeSync(log, Buffer.concat(group.map(({ packet }) => packet)));
-  fdatasync(log, (error) => {
-    if (error) throw error;
-    for (const { client, packetId } of group) client.acknowledge(packetId);
-    isCommitting = uncommitted.length > 0;
-    if (isCommitting) commit();
-  });
-}
-
 class Client {
   partial;
   topic;
-  isPersistent = false;
   lastPacketId = 0;
 
   constructor(socket) {
@@ -114,10 +86,7 @@ class Client {
     else if (type === SUBSCRIBE) this.onSubscribe(bytes, body, end);
     else if (type === PINGREQ) this.socket.write(Buffer.from([0xd0, 0]));
     else if (type === DISCONNECT) this.close();
-    else if (type === CONNECT) {
-      this.isPersistent = !(bytes[body + 7] & CLEAN_SESSION);
-      this.socket.write(Buffer.from([0x20, 2, 0, 0])); // no session present, so that the client subscribes again
-    }
+    else if (type === CONNECT) this.socket.write(Buffer.from([0x20, 2, 0, 0]));
   }
 
   onPublish(bytes, start, body, end) {
@@ -128,14 +97,7 @@ class Client {
       else for (const { output } of topic.subscribers) output.add(bytes, start, end);
       return;
     }
-    const packetId = (bytes[topicEnd] << 8) | bytes[topicEnd + 1];
-    if (topic.backlog) {
-      const message = { client: this, packetId, packet: bytes.subarray(start, end), idOffset: topicEnd - start };
-      topic.backlog.push(message);
-      store(message);
-      return;
-    }
-    this.acknowledge(packetId);
+    this.acknowledge((bytes[topicEnd] << 8) | bytes[topicEnd + 1]);
     for (const subscriber of topic.subscribers) subscriber.deliver(bytes, start, topicEnd, end);
   }
 
@@ -146,13 +108,11 @@ class Client {
       const fanout = new Batch((batch) => {
         for (const { socket } of subscribers) socket.write(batch);
       });
-      topics.set(name, { subscribers, fanout, backlog: undefined });
+      topics.set(name, { subscribers, fanout });
     }
     this.topic = topics.get(name);
     this.topic.subscribers.push(this);
     this.socket.write(Buffer.from([0x90, 3, bytes[body], bytes[body + 1], bytes[end - 1]]));
-    for (const { packet, idOffset } of this.topic.backlog ?? []) this.deliver(packet, 0, idOffset, packet.length);
-    this.topic.backlog = undefined;
   }
 
   acknowledge(packetId) {
@@ -173,7 +133,6 @@ class Client {
     this.socket.destroy();
     if (!this.topic) return;
     this.topic.subscribers.splice(this.topic.subscribers.indexOf(this), 1);
-    if (this.isPersistent) this.topic.backlog = [];
     this.topic = undefined;
   }
 }

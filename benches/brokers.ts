@@ -26,12 +26,12 @@ export interface BrokerKind {
 /** A broker on the server core. It keeps its port and data directory across restarts. */
 export class Broker {
   readonly port: number;
-  readonly #kind: BrokerKind;
+  readonly kind: BrokerKind;
   readonly directory = mkdtempSync(join(tmpdir(), 'broker-'));
   #process: ChildProcess | undefined;
 
   private constructor(kind: BrokerKind, port: number) {
-    this.#kind = kind;
+    this.kind = kind;
     this.port = port;
   }
 
@@ -49,8 +49,8 @@ export class Broker {
 
   /** Starts the stopped broker. Resolves when it has accepted an MQTT client. */
   async restart(): Promise<void> {
-    const command = await this.#kind.command(this.port, this.directory);
-    this.#process = launch(this.#kind.usesAllCores ? command : pinned(SERVER_CORE, command), this.#kind.env);
+    const command = await this.kind.command(this.port, this.directory);
+    this.#process = launch(this.kind.usesAllCores ? command : pinned(SERVER_CORE, command), this.kind.env);
     await waitForPort(this.#process, this.port);
     await poll('a CONNACK', () => runClient(this.port, [connectPacket(`probe${this.port}`, 'clean')]).then(() => true));
   }
@@ -123,7 +123,7 @@ export function mosquitto(settings: readonly string[]): BrokerKind[] {
   }));
 }
 
-/** Returns FlashMQ if it is installed, with one thread and the largest queue that it allows. */
+/** Returns FlashMQ if it is installed, with one thread. */
 export function flashmq(): BrokerKind[] {
   return findPeer('FlashMQ').map(({ name, program }) => ({
     name,
@@ -197,12 +197,16 @@ export function natsNode(
   };
 }
 
+const BARE_NODE = 'Bare Node';
+
 export const bareForwarder: BrokerKind = {
-  name: 'Bare Node',
-  command: async (port, directory) => {
-    const program = resolve('benches/bare-forwarder.mjs');
-    return [process.execPath, program, String(port), join(directory, 'log')];
-  },
+  name: BARE_NODE,
+  command: async (port) => [process.execPath, resolve('benches/bare-forwarder.mjs'), String(port)],
+};
+
+export const bareLog: BrokerKind = {
+  name: BARE_NODE,
+  command: async (port, directory) => [process.execPath, resolve('benches/bare-log.mjs'), String(port), directory],
 };
 
 export function writeConfig(directory: string, lines: readonly string[]): string {

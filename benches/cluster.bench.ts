@@ -1,196 +1,59 @@
-// Measures three nodes that run all roles, beside three NATS nodes: messages, sessions, idle cost and failover.
+// Compares the rate and CPU time of three nodes with three NATS nodes.
 
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Broker, type BrokerKind, natsNode, robustmqNode } from './brokers.js';
-import { findNats } from './peers.js';
-import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore, poll } from './processes.js';
-import {
-  concurrently,
-  connectPacket,
-  createSession,
-  openClient,
-  publishAll,
-  receiveQueued,
-  runClient,
-} from './raw-clients.js';
-import { EARLIER, median, OURS, Samples } from './samples.js';
-import { attempt, type BenchContext, interleave, type Report } from './section.js';
-import { DURABLE_ROWS, LoadGenerator, recordDurable } from './workloads.js';
+import { clusterKinds, type Nodes, portOf, removeCluster, startCluster } from './clusters.js';
+import { LoadGenerator } from './load-generator.js';
+import { type Contender, measurePaired, recordPaired } from './paired.js';
+import { pinToClientCore } from './processes.js';
+import { Samples } from './samples.js';
+import { attempt, type BenchContext, inRoundOrder, type Report } from './section.js';
+import { DURABLE_ROWS } from './workloads.js';
 
-const TAKEOVERS = 50;
-const RECONNECT_DELAY_MS = 50;
-const CONCURRENCY = 32;
-/** V8 collects the garbage of the startup during the first half minute. */
-const IDLE = { settleMs: 35_000, measureMs: 10_000 };
-/** Lets a cluster finish the previous workload. Without it, NATS closes connections of sessions that move. */
-const BETWEEN_WORKLOADS_MS = 1000;
-/** Separates the SIGSTOP failovers of the rounds, which otherwise only wait for timeouts at the same time. */
-const STAGGER_MS = 2000;
+const DURABLE = ['durable-single', 'durable-latency', 'durable-online'] as const;
+/** These measure our forwarding between nodes, and have no peer. */
+const CLEAN = ['single1', 'pair1'] as const;
+const SCENARIOS: readonly string[] = [...DURABLE, ...CLEAN];
 
-const DURABLE = ['durable-single', 'durable-latency'] as const;
+const DETAIL_ROWS = {
+  'durable-single p50': { title: '`durable-single`, median µs to PUBACK' },
+  'durable-latency p50': { title: '`durable-latency`, median µs to PUBACK' },
+  'durable-online rate': { title: '`durable-online`, messages/s', better: 'higher' },
+  'durable-online cpu': { title: '`durable-online`, CPU µs' },
+  'single1 rate': { title: '`single1` from one node to another, messages/s', better: 'higher' },
+  'single1 cpu': { title: '`single1` from one node to another, CPU µs' },
+  'pair1 rate': { title: '`pair1` from one node to another, messages/s', better: 'higher' },
+  'pair1 cpu': { title: '`pair1` from one node to another, CPU µs' },
+} as const;
 
-const ROWS = {
-  ...DURABLE_ROWS,
-  online: { title: '`durable-online`, CPU µs' },
-  create: { title: 'Creating a session (cold), CPU µs' },
-  resume: { title: 'Resuming a session (cold), CPU µs' },
-  move: { title: 'Resuming a session on another node (cold), CPU µs' },
-  idle: { title: 'Without clients, CPU ms per second' },
-  local: { title: '`pair1` on one node, CPU µs' },
-  remote: { title: '`pair1` from one node to another, CPU µs' },
-  single: { title: '`single1` from one node to another, CPU µs' },
-  takeover: { title: 'Session takeover by another node: CONNACK, ms' },
-  SIGKILL: { title: 'Client failover after `kill -9`, ms' },
-  SIGSTOP: { title: 'Client failover after SIGSTOP, ms' },
-};
-
-type Nodes = readonly [Broker, Broker, Broker];
-type Recorder = (row: keyof typeof ROWS, value: number) => void;
-
-interface Contender {
-  readonly name: string;
-  /** NATS starts a Raft group for each subscription, so it gets fewer sessions. */
-  readonly sessions: number;
-  readonly code: 'cold' | 'warm';
-  /** Such a contender runs only the message workloads. */
-  readonly syncsEachWrite?: boolean;
-  /** `ports` are the ports on which the nodes reach each other. */
-  node(ports: readonly number[], index: number): Promise<BrokerKind>;
-}
+const ROWS = { ...DURABLE_ROWS, ...DETAIL_ROWS };
 
 export async function run(context: BenchContext): Promise<Report> {
-  const { quick, rounds, earlier } = context;
+  const { rounds, earlier, scenarios = SCENARIOS } = context;
+  if (scenarios.some((name) => !SCENARIOS.includes(name))) throw new Error(`--scenarios accepts: ${SCENARIOS}`);
   const generator = new LoadGenerator(context);
-  const samples = new Samples(ROWS, rounds);
-  const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : nats())];
+  const samples = new Samples<string>(ROWS, rounds);
+  const kinds = clusterKinds(earlier);
   pinToClientCore();
-
-  for (const [contender, round] of interleave(contenders, rounds)) {
-    const { code, syncsEachWrite } = contender;
-    await attempt(`${contender.name}, messages and sessions`, async () => {
-      const record = samples.recorder(contender.name, round);
-      const nodes = await startCluster(contender);
+  for (let round = 0; round < rounds; round++) {
+    const clusters: (Contender & { readonly nodes: Nodes })[] = [];
+    for (const kind of inRoundOrder(kinds, round)) {
+      const nodes = await attempt(`${kind.name}, startup`, () => startCluster(kind));
+      if (nodes === undefined) continue;
       const pids = nodes.map(({ process }) => process.pid);
-      const [port, subscriberPort] = [portOf(nodes, round), portOf(nodes, round + 1)];
-      for (const name of DURABLE) recordDurable(record, name, await generator.measure(name, { port, pids, code }));
-      record('online', (await generator.measure('durable-online', { port, subscriberPort, pids, code })).cpuUs);
-      if (!syncsEachWrite) await measureSessions(nodes, quick ? 20 : contender.sessions, record);
-      await removeCluster(nodes);
-    });
+      const targets = nodes.map(({ port }, i) => ({ port, subscriberPort: portOf(nodes, i + 1), pids }));
+      clusters.push({ name: kind.name, isNative: kind.nats !== undefined, targets, nodes });
+    }
+    const builds = clusters.filter(({ isNative }) => !isNative);
+    for (const [names, group] of [
+      [DURABLE, clusters],
+      [CLEAN, builds],
+    ] as const)
+      for (const name of names.filter((one) => scenarios.includes(one)))
+        recordPaired(samples, name, await measurePaired(generator, name, group, context), round);
+    for (const { nodes } of clusters) await removeCluster(nodes);
   }
-
-  for (let round = 0; round < rounds; round++)
-    await attempt('forwarding and kill -9', async () => {
-      const record = samples.recorder(OURS, round);
-      const nodes = await startCluster(build(OURS));
-      const local = { port: nodes[0].port, pids: nodes.map(({ process }) => process.pid) };
-      const remote = { ...local, subscriberPort: nodes[1].port };
-      await generator.measure('pair1', remote); // warm-up
-      record('local', (await generator.measure('pair1', local)).cpuUs);
-      record('remote', (await generator.measure('pair1', remote)).cpuUs);
-      record('single', (await generator.measure('single1', remote)).cpuUs);
-      record('takeover', await takeoverMs(nodes));
-      record('SIGKILL', await failoverMs(nodes, 'SIGKILL'));
-      await removeCluster(nodes);
-    });
-
-  const idling = contenders.filter(({ syncsEachWrite }) => !syncsEachWrite);
-  await measureIdleAndPause(idling, samples, context);
-  return { markdown: samples.byRow(), comparison: samples.comparison() };
-}
-
-/** The clusters of all rounds run at the same time, so that their idle periods overlap. */
-async function measureIdleAndPause(
-  contenders: readonly Contender[],
-  samples: Samples<keyof typeof ROWS>,
-  { quick, rounds }: BenchContext,
-): Promise<void> {
-  const idling: { readonly name: string; readonly nodes: Nodes; readonly record: Recorder }[] = [];
-  for (const [contender, round] of interleave(contenders, rounds)) {
-    const nodes = await attempt(`${contender.name}, startup`, () => startCluster(contender));
-    if (nodes !== undefined)
-      idling.push({ name: contender.name, nodes, record: samples.recorder(contender.name, round) });
-  }
-  await sleep(quick ? 0 : IDLE.settleMs);
-  const idleMs = quick ? 100 : IDLE.measureMs;
-  await Promise.all(
-    idling.map(({ name, nodes, record }) =>
-      attempt(`${name}, idle`, async () => record('idle', (await clusterCpuUs(nodes, () => sleep(idleMs))) / idleMs)),
-    ),
-  );
-  for (const { name, nodes } of idling) if (name !== OURS) await removeCluster(nodes);
-
-  const ours = idling.filter(({ name }) => name === OURS);
-  await Promise.all(
-    ours.map(async ({ nodes, record }, index) => {
-      await sleep(index * STAGGER_MS);
-      await attempt('SIGSTOP', async () => record('SIGSTOP', await failoverMs(nodes, 'SIGSTOP')));
-      await removeCluster(nodes);
-    }),
-  );
-}
-
-function build(name: string, launcher?: string): Contender {
   return {
-    name,
-    sessions: 1000,
-    code: 'cold',
-    node: (ports, index) => robustmqNode(ports, index, [], launcher),
+    markdown: samples.paired(Object.keys(DURABLE_ROWS)),
+    details: samples.paired(Object.keys(DETAIL_ROWS)),
+    comparison: samples.comparison(),
   };
-}
-
-function nats(): Contender[] {
-  return findNats().map((peer) => ({
-    name: peer.name,
-    code: 'warm',
-    syncsEachWrite: peer.sync === 'always',
-    sessions: 96,
-    node: async (ports, index) => natsNode(peer, ports, index),
-  }));
-}
-
-async function startCluster({ node }: Contender): Promise<Nodes> {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const start = async (index: number) => await Broker.start(await node(ports, index));
-  return await Promise.all([start(0), start(1), start(2)]);
-}
-
-const portOf = (nodes: Nodes, index: number): number => (nodes[index % nodes.length] ?? nodes[0]).port;
-
-const removeCluster = (nodes: Nodes): Promise<unknown> => Promise.all(nodes.map((node) => node.remove()));
-
-const clusterCpuUs = (nodes: Nodes, work: () => Promise<unknown>): Promise<number> =>
-  cpuMicroseconds(
-    nodes.map(({ process }) => process),
-    work,
-  );
-
-/** The clients are spread over the nodes, so the position of the leader does not decide the result. */
-async function measureSessions(nodes: Nodes, count: number, record: Recorder): Promise<void> {
-  const cpuUsEach = async (client: (i: number) => Promise<void>) => {
-    await sleep(BETWEEN_WORKLOADS_MS);
-    return (await clusterCpuUs(nodes, () => concurrently(count, CONCURRENCY, client))) / count;
-  };
-  await cpuUsEach((i) => createSession(portOf(nodes, i), `warmup${i}`, `warmup/${i}`));
-  record('create', await cpuUsEach((i) => createSession(portOf(nodes, i), `device${i}`, `device/${i}`)));
-  record('resume', await cpuUsEach((i) => runClient(portOf(nodes, i), [connectPacket(`device${i}`)])));
-  record('move', await cpuUsEach((i) => runClient(portOf(nodes, i + 1), [connectPacket(`device${i}`)])));
-}
-
-/** Returns the median time to the CONNACK for a client that is still connected to the other node. */
-async function takeoverMs([first, second]: Nodes): Promise<number> {
-  await createSession(first.port, 'roaming', 'roaming/#');
-  const timesMs: number[] = [];
-  for (let i = 0; i < TAKEOVERS; i++)
-    timesMs.push(await elapsedMs(() => openClient((i % 2 === 0 ? second : first).port, [connectPacket('roaming')])));
-  return median(timesMs);
-}
-
-/** Returns the time until a session of the failed node has received its queued message from another node. */
-async function failoverMs([, survivor, failing]: Nodes, signal: 'SIGKILL' | 'SIGSTOP'): Promise<number> {
-  await createSession(failing.port, 'failover', 'failover');
-  await publishAll(survivor.port, { count: 1, topic: () => 'failover' });
-  failing.process.kill(signal);
-  const receive = () => receiveQueued(survivor.port, 'failover', 1).then(() => true);
-  return await elapsedMs(() => poll('the queued message', receive, RECONNECT_DELAY_MS));
 }

@@ -1,4 +1,4 @@
-// Takes three nodes with 30,000 TLS devices through the loss of one node. RESULTS.md describes the load.
+// Takes three nodes with 30,000 TLS devices through the loss of one node. DETAILS.md describes the load.
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

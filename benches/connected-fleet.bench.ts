@@ -1,4 +1,4 @@
-// Takes one node with 100,000 connected devices through the events of a fleet's life. RESULTS.md describes the load.
+// Takes one node with 100,000 connected devices through the events of a fleet's life. DETAILS.md describes the load.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Broker, robustmq } from './brokers.js';

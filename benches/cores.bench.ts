@@ -2,15 +2,15 @@
 
 import { spawnSync } from 'node:child_process';
 import { Broker, robustmq } from './brokers.js';
+import { LoadGenerator } from './load-generator.js';
+import { type Contender, measurePaired } from './paired.js';
 import { pinToClientCore } from './processes.js';
 import { Samples } from './samples.js';
-import { attempt, type BenchContext, interleave, type Report } from './section.js';
-import { LoadGenerator, type WorkloadName } from './workloads.js';
+import { type BenchContext, inRoundOrder, type Report } from './section.js';
+import type { WorkloadName } from './workloads.js';
 
 const PROCESSES = 4;
 const WORKLOADS: readonly WorkloadName[] = ['single1', 'durable-single', 'pair1'];
-/** Unmeasured rounds. V8 needs longer to compile the code of four processes that share a core. */
-const WARMUP_ROUNDS = 2;
 
 const ROWS = {
   single: { title: 'Single-process server, CPU µs' },
@@ -19,7 +19,7 @@ const ROWS = {
 };
 
 export async function run(context: BenchContext): Promise<Report> {
-  const { quick, rounds } = context;
+  const { rounds } = context;
   const node = process.env['BENCH_CORES_NODE'] ?? process.execPath;
   const version = spawnSync(node, ['--version'], { encoding: 'utf8' }).stdout?.trim() ?? '';
   if (version.localeCompare('v22.12', 'en', { numeric: true }) < 0)
@@ -29,21 +29,25 @@ export async function run(context: BenchContext): Promise<Report> {
   pinToClientCore();
   const start = (count: number) =>
     Broker.start({ ...robustmq([`mqtt.processes=${count}`]), env: { ROBUSTMQ_NODE: node } });
-  const [single, multiple] = [await start(1), await start(PROCESSES)];
-  const measure = (name: WorkloadName, { port, process: { pid } }: Broker, round: number) =>
-    generator.measure(name, { port, pids: [pid, ...childrenOf(pid)], code: round < WARMUP_ROUNDS ? 'cold' : 'warm' });
-  const warmupRounds = quick ? 0 : WARMUP_ROUNDS;
-  for (const [name, round] of interleave(WORKLOADS, warmupRounds + rounds))
-    await attempt(name, async () => {
-      const { cpuUs: singleUs } = await measure(name, single, round);
-      const { cpuUs, cpuUsByProcess } = await measure(name, multiple, round);
-      if (round < warmupRounds) return;
-      const mainUs = cpuUsByProcess[0] ?? Number.NaN;
-      const record = samples.recorder(`\`${name}\``, round - warmupRounds);
-      record('single', singleUs);
-      record('listeners', cpuUs - mainUs);
-      record('main', mainUs);
-    });
+  const contenderOf = (name: string, { port, process: { pid } }: Broker): Contender => ({
+    name,
+    isNative: false,
+    targets: [{ port, pids: [pid, ...childrenOf(pid)] }],
+  });
+  for (let round = 0; round < rounds; round++) {
+    const brokers = [await start(1), await start(PROCESSES)] as const;
+    const [single, multiple] = [contenderOf('one process', brokers[0]), contenderOf('several processes', brokers[1])];
+    for (const name of WORKLOADS) {
+      const record = samples.recorder(`\`${name}\``, round);
+      const results = await measurePaired(generator, name, inRoundOrder([single, multiple], round), context);
+      for (const [contender, { warm }] of results) {
+        const mainUs = warm.cpuUsByProcess[0] ?? Number.NaN;
+        record(contender === single ? 'single' : 'main', mainUs);
+        if (contender === multiple) record('listeners', warm.cpuUs - mainUs);
+      }
+    }
+    for (const broker of brokers) await broker.remove();
+  }
   return { markdown: samples.byContender(`Workload, on Node ${version}`) };
 }
 

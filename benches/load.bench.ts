@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
 import { Broker, robustmq } from './brokers.js';
 import { CLIENT_CORE, isRunning, launch, pinned, pinToClientCore, poll, residentMib } from './processes.js';
-import { median, Samples } from './samples.js';
+import { Samples } from './samples.js';
 import { attempt, type BenchContext, type Report } from './section.js';
+import { median } from './statistics.js';
 
 /** Defined in overload-clients.mjs. */
 const LOADS = ['reconnects', 'small-messages', 'fanout-flood', 'stalled-subscribers', 'largest-packets'];

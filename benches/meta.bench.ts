@@ -8,8 +8,9 @@ import { MetaCluster } from './meta-clusters.js';
 import { findPeer } from './peers.js';
 import { elapsedMs, poll } from './processes.js';
 import { concurrently } from './raw-clients.js';
-import { median, OURS, Samples } from './samples.js';
+import { OURS, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { median } from './statistics.js';
 
 const VALUE = Buffer.alloc(256, 'x');
 const CLIENTS = 64;

@@ -1,19 +1,21 @@
 /*
  * MQTT 3.1.1 load generator for Linux: one thread, epoll, no dependencies. It connects to 127.0.0.1, runs one workload
- * and prints one line of JSON. On any failure, including a lost message, it prints the reason and exits with 1.
+ * and prints each measurement as a line of JSON. On any failure, including a lost message, it prints the reason and
+ * exits with 1.
  *
  * Modes
- *   (default)     Publishes for --warmup seconds, then measures for --duration seconds.
+ *   (default)     Connects its clients, and then measures one window for each line of standard input. The line has the
+ *                 seconds for which to publish. The window ends when all messages are acknowledged and delivered.
  *   --connect N   Opens N connections, with at most 64 handshakes in flight.
- *   --persistent  Creates persistent sessions, disconnects them and measures the publishing of --count messages at
- *                 QoS 1. The sessions then reconnect and must receive every message, unless --no-drain is given.
- *                 With --online, the sessions stay connected, and the measurement includes the delivery.
+ *   --fill N      Queues N messages for offline persistent sessions, and leaves them there.
  *
  * Options
  *   --port N, --sub-port N   Port of the publishers, and of the subscribers if it differs.
  *   --pid PID[,PID]          Processes whose CPU time is reported.
  *   --pubs N, --subs N       Number of publishers and subscribers.
  *   --topology NAME          pairwise: one topic per pair. fanin, fanout: one topic for all clients.
+ *   --persistent             Uses QoS 1 and persistent sessions, which are offline during the windows. At the end of the
+ *                            input they reconnect, and must receive every message. With --online, they stay connected.
  *   --prefix TEXT            First topic level, and the start of every client ID.
  *   --qos 0|1, --size BYTES  QoS and payload size.
  *   --keepalive SECONDS      Keep alive in CONNECT (default 60).
@@ -56,10 +58,10 @@ enum state { CLOSED, OPENING, AWAITING_CONNACK, AWAITING_SUBACK, READY };
 
 static struct {
   const char *prefix;
-  int port, sub_port, pubs, subs, qos, size, keepalive, inflight, e2e, batch, connect, count;
+  int port, sub_port, pubs, subs, qos, size, keepalive, inflight, e2e, batch, connect, fill;
   int pids[PIDS_MAX], pid_count;
-  bool pairwise, persistent, no_drain, online;
-  double rate, duration, warmup;
+  bool pairwise, persistent, online;
+  double rate;
 } options = {.prefix = "bench",
              .port = 1883,
              .pubs = 1,
@@ -68,10 +70,7 @@ static struct {
              .keepalive = 60,
              .inflight = 100,
              .batch = 32,
-             .count = 50000,
-             .pairwise = true,
-             .duration = 5,
-             .warmup = 1};
+             .pairwise = true};
 
 /* The start of every payload. */
 typedef struct {
@@ -94,7 +93,7 @@ typedef struct {
   /* Publishers only: an encoded PUBLISH, the progress, and the send time by packet ID (0 if the ID is free). */
   uint8_t *message;
   size_t message_bytes;
-  uint64_t sent, delivered, due_after, *sent_at;
+  uint64_t sent, delivered, due_at, *sent_at;
   uint16_t *free_ids;
   int free_id_count;
 } client;
@@ -102,10 +101,10 @@ typedef struct {
 /* Subscribers come first, then publishers. */
 static client *clients, *publishers;
 static int client_count, ready_count, open_count, epoll_fd;
-static uint64_t sent, acknowledged, received, started_at, last_read_at;
+static uint64_t sent, acknowledged, received, last_read_at;
 static uint32_t run_id;
 static int deliveries_per_message;
-static bool is_measuring, is_disconnecting;
+static bool is_disconnecting;
 
 static void fail(const char *format, ...) {
   va_list arguments;
@@ -133,10 +132,9 @@ static uint64_t now(void) { return read_clock(CLOCK_MONOTONIC); }
 
 /* Latencies in nanoseconds. A bucket holds the values with the same highest 7 bits, so the error is below 1.6 %. */
 static uint64_t histogram[64 * 128], histogram_count;
-static uint64_t cpu_time[PIDS_MAX], measured_time;
+static uint64_t cpu_time[PIDS_MAX], started_at;
 
 static void record_latency(uint64_t value) {
-  if (!is_measuring) return;
   int shift = value < 128 ? 0 : 57 - __builtin_clzll(value);
   histogram[shift * 128 + (value >> shift)]++;
   histogram_count++;
@@ -151,23 +149,28 @@ static double latency_us(double quantile) {
   return 0;
 }
 
-/* The first call starts the measurement. The second call stops it and leaves the differences. */
-static void toggle_measurement(void) {
-  for (int i = 0; i < options.pid_count; i++) {
-    clockid_t clock;
-    if (clock_getcpuclockid(options.pids[i], &clock)) fail("process %d has exited", options.pids[i]);
-    cpu_time[i] = read_clock(clock) - cpu_time[i];
-  }
-  measured_time = now() - measured_time;
-  is_measuring = !is_measuring;
+static uint64_t read_cpu_time(int pid) {
+  clockid_t clock;
+  if (clock_getcpuclockid(pid, &clock)) fail("process %d has exited", pid);
+  return read_clock(clock);
 }
 
-static void report(uint64_t operations) {
+static void start_measurement(void) {
+  memset(histogram, 0, sizeof histogram);
+  histogram_count = 0;
+  for (int i = 0; i < options.pid_count; i++) cpu_time[i] = read_cpu_time(options.pids[i]);
+  started_at = last_read_at = now();
+}
+
+static void end_measurement(uint64_t operations) {
+  double seconds = (now() - started_at) / 1e9;
   if (operations == 0) fail("nothing arrived during the measurement");
-  printf("{\"perSecond\":%.1f,\"p50Us\":%.1f,\"p99Us\":%.1f,\"cpuUsByProcess\":[", operations * 1e9 / measured_time,
+  for (int i = 0; i < options.pid_count; i++) cpu_time[i] = read_cpu_time(options.pids[i]) - cpu_time[i];
+  printf("{\"operations\":%lu,\"seconds\":%.6f,\"p50Us\":%.1f,\"p99Us\":%.1f,\"cpuUsByProcess\":[", operations, seconds,
          latency_us(0.5), latency_us(0.99));
-  for (int i = 0; i < options.pid_count; i++) printf("%s%.4f", i ? "," : "", cpu_time[i] / 1e3 / operations);
+  for (int i = 0; i < options.pid_count; i++) printf("%s%.1f", i ? "," : "", cpu_time[i] / 1e3);
   puts("]}");
+  fflush(stdout);
 }
 
 /* ---- Sending ---- */
@@ -269,13 +272,16 @@ static void init_publisher(client *c) {
 
 static bool has_window(const client *c) {
   if (options.qos && c->free_id_count == 0) return false;
-  if (options.persistent) return sent < (uint64_t)options.count;
+  if (options.persistent) return !options.fill || sent < (uint64_t)options.fill;
   return !options.e2e || c->sent * deliveries_per_message < c->delivered + options.e2e * deliveries_per_message;
 }
 
 static uint64_t next_due_at(const client *c, uint64_t time) {
-  return options.rate ? started_at + c->due_after : time;
+  return options.rate ? c->due_at : time;
 }
+
+/* The time between two messages of a publisher, in a Poisson process. */
+static uint64_t random_gap(void) { return options.rate ? -log(1 - drand48()) * 1e9 * options.pubs / options.rate : 0; }
 
 /* Sends at most one batch per publisher. Returns the nanoseconds until a publisher can send again. */
 static uint64_t publish(void) {
@@ -291,7 +297,7 @@ static uint64_t publish(void) {
         put_u16(payload - 2, id);
         c->sent_at[id] = time;
       }
-      if (options.rate) c->due_after += -log(1 - drand48()) * 1e9 * options.pubs / options.rate; /* a Poisson process */
+      c->due_at += random_gap();
       c->sent++;
       sent++;
     }
@@ -321,7 +327,7 @@ static void on_publish(client *c, int qos, const uint8_t *body, size_t length) {
   ++*expected;
   received++;
   publishers[message.publisher].delivered++;
-  record_latency(last_read_at - message.due_at);
+  if (!options.persistent) record_latency(last_read_at - message.due_at);
 }
 
 static void on_puback(client *c, int id) {
@@ -443,50 +449,52 @@ static void disconnect_all(void) {
   last_read_at = now();
 }
 
-/* ---- Modes: each returns the number of measured operations ---- */
+/* ---- Modes ---- */
 
-static void publish_for(double seconds) {
-  for (uint64_t end = now() + seconds * 1e9; now() < end;) poll_once(publish());
+static void await_acknowledgements(void) {
+  while (options.qos && acknowledged < sent) poll_once(10 * MILLISECOND);
 }
 
 static void await_deliveries(void) {
-  while (received < sent * deliveries_per_message || (options.qos && acknowledged < sent)) poll_once(10 * MILLISECOND);
+  while (received < sent * deliveries_per_message) poll_once(10 * MILLISECOND);
 }
 
-static uint64_t run_timed(void) {
-  connect_clients(clients, client_count);
-  started_at = now();
-  publish_for(options.warmup);
-  uint64_t received_before = received;
-  toggle_measurement();
-  publish_for(options.duration);
-  toggle_measurement();
-  uint64_t operations = received - received_before;
-  await_deliveries();
-  return operations;
-}
+static bool are_subscribers_offline(void) { return options.persistent && !options.online; }
 
-static uint64_t run_connect(void) {
-  toggle_measurement();
-  connect_clients(clients, client_count);
-  toggle_measurement();
-  return client_count;
-}
-
-static uint64_t run_persistent(void) {
+static void connect_all(void) {
   connect_clients(clients, options.subs);
-  if (!options.online) disconnect_all();
+  if (are_subscribers_offline()) disconnect_all();
   connect_clients(publishers, options.pubs);
-  started_at = now();
-  toggle_measurement();
-  for (uint64_t wait = 0; acknowledged < (uint64_t)options.count; poll_once(wait)) wait = publish();
-  if (options.online) await_deliveries();
-  toggle_measurement();
-  if (!options.no_drain && !options.online) {
-    connect_clients(clients, options.subs);
-    await_deliveries();
+}
+
+static void run_windows(void) {
+  connect_all();
+  for (double seconds; scanf("%lf", &seconds) == 1;) {
+    uint64_t sent_before = sent;
+    start_measurement();
+    for (client *c = publishers; c < publishers + options.pubs; c++) c->due_at = started_at + random_gap();
+    for (uint64_t end = started_at + seconds * 1e9; now() < end;) poll_once(publish());
+    await_acknowledgements();
+    if (!are_subscribers_offline()) await_deliveries();
+    end_measurement((sent - sent_before) * deliveries_per_message);
   }
-  return acknowledged;
+  last_read_at = now();
+  if (are_subscribers_offline()) connect_clients(clients, options.subs);
+  await_deliveries();
+}
+
+static void run_connect(void) {
+  start_measurement();
+  connect_clients(clients, client_count);
+  end_measurement(client_count);
+}
+
+static void run_fill(void) {
+  connect_all();
+  start_measurement();
+  while (sent < (uint64_t)options.fill) poll_once(publish());
+  await_acknowledgements();
+  end_measurement(sent);
 }
 
 static void parse_options(int argc, char **argv) {
@@ -494,9 +502,8 @@ static void parse_options(int argc, char **argv) {
                                         {"pubs", 1, 0, 'P'},      {"subs", 1, 0, 'S'},     {"topology", 1, 0, 't'},
                                         {"prefix", 1, 0, 'x'},    {"qos", 1, 0, 'q'},      {"size", 1, 0, 's'},
                                         {"keepalive", 1, 0, 'k'}, {"inflight", 1, 0, 'f'}, {"e2e", 1, 0, 'e'},
-                                        {"batch", 1, 0, 'b'},     {"rate", 1, 0, 'r'},     {"duration", 1, 0, 'd'},
-                                        {"warmup", 1, 0, 'w'},    {"connect", 1, 0, 'c'},  {"persistent", 0, 0, 'D'},
-                                        {"count", 1, 0, 'n'},     {"no-drain", 0, 0, 'N'}, {"online", 0, 0, 'O'},
+                                        {"batch", 1, 0, 'b'},     {"rate", 1, 0, 'r'},     {"connect", 1, 0, 'c'},
+                                        {"persistent", 0, 0, 'D'}, {"fill", 1, 0, 'n'},    {"online", 0, 0, 'O'},
                                         {0, 0, 0, 0}};
   for (int key; (key = getopt_long(argc, argv, "", known, NULL)) != -1;) {
     switch (key) {
@@ -512,12 +519,9 @@ static void parse_options(int argc, char **argv) {
     case 'e': options.e2e = atoi(optarg); break;
     case 'b': options.batch = atoi(optarg); break;
     case 'r': options.rate = atof(optarg); break;
-    case 'd': options.duration = atof(optarg); break;
-    case 'w': options.warmup = atof(optarg); break;
     case 'c': options.connect = atoi(optarg); break;
-    case 'n': options.count = atoi(optarg); break;
+    case 'n': options.fill = atoi(optarg); break;
     case 'D': options.persistent = true; break;
-    case 'N': options.no_drain = true; break;
     case 'O': options.online = true; break;
     case 't':
       options.pairwise = !strcmp(optarg, "pairwise");
@@ -533,6 +537,7 @@ static void parse_options(int argc, char **argv) {
     default: fail("the options are listed at the top of mqload.c");
     }
   }
+  if (options.fill) options.persistent = true;
   if (options.persistent) options.qos = 1;
   if (options.qos != 0 && options.qos != 1) fail("--qos must be 0 or 1");
   if (options.pubs < 1 || options.subs < 1 || options.batch < 1) fail("--pubs, --subs and --batch must be at least 1");
@@ -566,8 +571,9 @@ int main(int argc, char **argv) {
     publishers[i].id = i;
     init_publisher(&publishers[i]);
   }
-  uint64_t operations = options.connect ? run_connect() : options.persistent ? run_persistent() : run_timed();
+  if (options.connect) run_connect();
+  else if (options.fill) run_fill();
+  else run_windows();
   disconnect_all();
-  report(operations);
   return 0;
 }

@@ -22,10 +22,12 @@ export function pinned(core: number, command: readonly string[]): readonly strin
   return CAN_PIN ? ['taskset', '-c', String(core), ...command] : command;
 }
 
-/** Keeps the clients in this process off the server's core. */
-export function pinToClientCore(): void {
-  if (CAN_PIN) spawnSync('taskset', ['-a', '-c', '-p', String(CLIENT_CORE), String(process.pid)]);
+export function moveToCore(core: number, pids: readonly (number | undefined)[]): void {
+  if (CAN_PIN) for (const pid of pids) spawnSync('taskset', ['-a', '-c', '-p', String(core), String(pid)]);
 }
+
+/** Keeps the clients in this process off the server's core. */
+export const pinToClientCore = (): void => moveToCore(CLIENT_CORE, [process.pid]);
 
 /** Compiles a C program of this folder into `directory`, and returns its path. */
 export function compile(name: string, directory: string): string {

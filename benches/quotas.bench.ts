@@ -7,8 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Broker, LAUNCHER, robustmq } from './brokers.js';
 import { pinToClientCore } from './processes.js';
 import { connectPacket, createSession, openDevice, publishPacket, subscribePacket } from './raw-clients.js';
-import { median, Samples } from './samples.js';
+import { Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { median } from './statistics.js';
 
 const ROWS = {
   idle: { title: 'The other user is idle, ms', clients: 0, inFlight: 0, subscribers: 0 },

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// `pnpm bench [section …]` builds the workspace, runs the sections and writes their tables to RESULTS.md.
+// `pnpm bench [section …]` builds the workspace, runs the sections and writes their tables to the result pages.
 // docs/contributing/benchmarking.md describes the options.
 //
 // Each section runs in its own process group, which is killed when the section ends or times out. A failed section
@@ -13,16 +13,18 @@ import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { buildWorkspace } from '../scripts/distribution/artefact.mjs';
 import { manifest, root } from '../scripts/run.mjs';
-import { replaceBlock, withSummary } from './results-page.mjs';
+import { readPages, withBlock, withSummaries } from './results-page.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
   tls: 20,
   payloads: 10,
-  mqtt: 18,
+  mqtt: 35,
+  plugins: 10,
   sessions: 12,
   startup: 7,
-  cluster: 20,
+  cluster: 25,
+  'cluster-sessions': 15,
   steady: 15,
   fleet: 10,
   'scale-out': 30,
@@ -30,7 +32,7 @@ const SECTIONS = {
   meta: 4,
   bridges: 4,
   kafka: 3,
-  cores: 3,
+  cores: 20,
   load: 3,
   presence: 2,
   quotas: 10,
@@ -39,8 +41,6 @@ const SECTIONS = {
   tarball: 3,
   libraries: 6,
   backup: 30,
-  silence: 20,
-  'quota-cost': 20,
   million: 15,
   'connected-fleet': 30,
   'connected-fleet-cluster': 20,
@@ -54,8 +54,6 @@ const SECTIONS = {
 const ON_REQUEST = [
   'backlog',
   'backup',
-  'silence',
-  'quota-cost',
   'million',
   'connected-fleet',
   'connected-fleet-cluster',
@@ -71,7 +69,6 @@ const PUBLISHED_ROUNDS_MIN = 3;
 const COMPARISON_PASSES = 4;
 /** Time after the limit in which a section can finish its current measurement and report. */
 const GRACE_MS = 150_000;
-const RESULTS = join(root, 'benches/RESULTS.md');
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
@@ -109,13 +106,14 @@ for (const name of isFullRun ? Object.keys(SECTIONS).filter((one) => !ON_REQUEST
   const startedAt = performance.now();
   const report = await runSection(name).catch((error) => ({ failures: [`${name}: ${error.message}`] }));
   cleanUpSection();
-  const { markdown = '', comparison = '', failures } = report;
+  const { markdown = '', details, comparison = '', failures } = report;
   const text = [markdown, ...failures.map((failure) => `**Failed:** ${failure}`)].join('\n\n').trim();
   const duration = `${name}: ${((performance.now() - startedAt) / 1000).toFixed(0)} s, ${failures.length} failures`;
-  console.log([text, comparison, duration].filter(Boolean).join('\n\n'));
+  console.log([text, details, comparison, duration].filter(Boolean).join('\n\n'));
   summary.push(duration);
   if (failures.length > 0) process.exitCode = 1;
   if (writesResults) writeResults(name, text);
+  if (writesResults && details) writeResults(`${name}-details`, details);
 }
 console.log(`\n${summary.join('\n')}\ntotal: ${(process.uptime() / 60).toFixed(1)} min`);
 
@@ -186,7 +184,8 @@ async function bundleSection(name) {
 function writeResults(name, text) {
   const repeats = /\d–\d/.test(text) ? ` Rounds: ${rounds}.` : ''; // a section that runs once has no ranges
   const line = `Measured on ${new Date().toISOString().slice(0, 10)} with ${environment}.${repeats}`;
-  writeFileSync(RESULTS, withSummary(replaceBlock(readFileSync(RESULTS, 'utf8'), name, `${line}\n\n${text}`)));
+  const pages = withSummaries(withBlock(readPages(), name, `${line}\n\n${text}`));
+  for (const [path, page] of Object.entries(pages)) writeFileSync(join(root, path), page);
 }
 
 function describeEnvironment() {

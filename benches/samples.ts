@@ -1,5 +1,10 @@
 // Collects measurements by row, contender and round, and formats them as Markdown tables.
 
+import { confidenceInterval, geometricMean, median } from './statistics.js';
+
+/** The significant digits that the intervals of paired measurements support. */
+const DIGITS = 2;
+
 export const OURS = 'RobustMQ';
 export const EARLIER = 'earlier build';
 
@@ -20,6 +25,10 @@ export class Samples<Key extends string> {
     this.#rounds = rounds;
   }
 
+  has(row: string): boolean {
+    return this.#rows.has(row);
+  }
+
   /** Returns a function that records the values of one contender in one round. Each call adds a pass. */
   recorder(contender: string, round: number): (row: Key, value: number) => void {
     const rows = this.#values.get(contender) ?? new Map<string, number[][]>();
@@ -34,12 +43,26 @@ export class Samples<Key extends string> {
 
   /** Formats a table with one column per contender. A peer's cell has its median and our ratio to it. */
   byRow(): string {
-    const peers = [...this.#values.keys()].filter((name) => name !== OURS && name !== EARLIER);
-    const lines = [...this.#rows].flatMap(([row, { title }]) => {
-      const cells = [this.#range(OURS, row), ...peers.map((peer) => this.#peerCell(peer, row))];
-      return cells.some(Boolean) ? [[title, ...cells]] : [];
+    const cell = (name: string, row: string) => (name === OURS ? this.#range(name, row) : this.#peerCell(name, row));
+    return this.#table([...this.#rows.keys()], cell);
+  }
+
+  /** Formats paired measurements like `byRow()`, but with geometric means, and each ratio with its interval. */
+  paired(rows: readonly string[] = [...this.#rows.keys()]): string {
+    return this.#table(rows, (name, row) => {
+      const values = this.#medians(name, row);
+      if (values.length === 0) return '';
+      const ratios = name === OURS ? [] : this.#ratios(name, row);
+      const ratio = ratios.length === 0 ? '' : ` (${formatRatios(ratios)})`;
+      return format(geometricMean(values), DIGITS) + ratio + this.#roundsNote(values);
     });
-    return table(['Measurement', OURS, ...peers], lines);
+  }
+
+  /** Returns the quotient of two of our rows, with its interval. Returns an empty string if one was not measured. */
+  quotient(dividend: Key, divisor: Key): string {
+    const divisors = this.#byRound(OURS, divisor).map(median);
+    const quotients = this.#byRound(OURS, dividend).map((passes, round) => median(passes) / (divisors[round] ?? 0));
+    return formatRatios(quotients.filter(Number.isFinite));
   }
 
   /** Formats a table with one line per contender. */
@@ -55,10 +78,24 @@ export class Samples<Key extends string> {
     if (!this.#values.has(EARLIER)) return '';
     const lines = [...this.#rows].flatMap(([row, { title }]) => {
       const ratios = this.#ratios(EARLIER, row);
-      const cells = [this.#range(OURS, row), this.#range(EARLIER, row), range(ratios) + this.#roundsNote(ratios)];
+      const cells = [
+        this.#range(OURS, row),
+        this.#range(EARLIER, row),
+        formatRatios(ratios) + this.#roundsNote(ratios),
+      ];
       return cells.some(Boolean) ? [[title, ...cells]] : [];
     });
-    return table(['Measurement', OURS, EARLIER, 'Ratio (above 1 is better)'], lines);
+    return table(['Measurement', OURS, EARLIER, 'Ratio, above 1 is better, and 95% interval'], lines);
+  }
+
+  #table(rows: readonly string[], cell: (contender: string, row: string) => string): string {
+    const peers = [...this.#values.keys()].filter((name) => name !== OURS && name !== EARLIER);
+    const names = [OURS, ...peers.filter((name) => rows.some((row) => cell(name, row)))];
+    const lines = rows.flatMap((row) => {
+      const cells = names.map((name) => cell(name, row));
+      return cells.some(Boolean) ? [[this.#rows.get(row)?.title ?? row, ...cells]] : [];
+    });
+    return table(['Measurement', ...names], lines);
   }
 
   #byRound(contender: string, row: string): readonly (readonly number[])[] {
@@ -80,7 +117,7 @@ export class Samples<Key extends string> {
     // The ratio of the two medians, so that a reader can check it.
     const theirs = median(this.#medians(peer, row));
     const ratio = this.#ratio(row, median(this.#medians(OURS, row)), theirs);
-    return `${format(theirs)} (**${ratio.toFixed(2)}×**)${this.#roundsNote(ratios)}`;
+    return `${format(theirs)} (**${formatRatio(ratio)}×**)${this.#roundsNote(ratios)}`;
   }
 
   /** A value above 1 means that our build is better. */
@@ -103,13 +140,16 @@ export class Samples<Key extends string> {
   }
 }
 
-export function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  const half = sorted.length / 2;
-  return ((sorted[Math.ceil(half) - 1] ?? Number.NaN) + (sorted[Math.floor(half)] ?? Number.NaN)) / 2;
-}
+export const format = (value: number, maximumSignificantDigits = 3): string =>
+  value.toLocaleString('en-US', { maximumSignificantDigits });
 
-export const format = (value: number): string => value.toLocaleString('en-US', { maximumSignificantDigits: 3 });
+const formatRatio = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(DIGITS) : format(ratio, DIGITS));
+
+function formatRatios(ratios: readonly number[]): string {
+  if (ratios.length === 0) return '';
+  const mean = `**${formatRatio(geometricMean(ratios))}×**`;
+  return ratios.length === 1 ? mean : `${mean}, ${confidenceInterval(ratios).map(formatRatio).join('–')}`;
+}
 
 function range(values: readonly number[]): string {
   if (values.length < 2) return values.map(format).join('');

@@ -9,9 +9,9 @@ export interface BenchContext {
   readonly rounds: number;
   /** The launcher of an earlier build. It takes the place of all peers. */
   readonly earlier?: string;
-  /** How often `mqtt` and `sessions` repeat a measurement within a round. */
+  /** How often `sessions` repeats a measurement within a round. */
   readonly passes: number;
-  /** The selected workloads of `mqtt`, `payloads`, `large-clients` or `connected-fleet`; undefined selects all. */
+  /** The selected workloads of `mqtt`, `cluster`, `payloads`, `large-clients` or `connected-fleet`; undefined selects all. */
   readonly scenarios?: readonly string[];
   /** An empty directory that is removed after the section. */
   readonly scratch: string;
@@ -19,7 +19,9 @@ export interface BenchContext {
 
 export interface Report {
   readonly markdown: string;
-  /** The comparison with an earlier build, which is printed but not written to RESULTS.md. */
+  /** The tables of a section of RESULTS.md that belong in DETAILS.md. */
+  readonly details?: string;
+  /** The comparison with an earlier build, which is only printed. */
   readonly comparison?: string;
 }
 
@@ -59,10 +61,14 @@ export async function attempt<T>(
   }
 }
 
-/** Yields every contender once per round. The order is reversed in every other round to cancel drift. */
+/** The order is reversed in every other round to cancel drift. */
+export const inRoundOrder = <T>(contenders: readonly T[], round: number): readonly T[] =>
+  round % 2 === 0 ? contenders : contenders.toReversed();
+
+/** Yields every contender once per round. */
 export function* interleave<T>(contenders: readonly T[], rounds: number): Generator<readonly [T, round: number]> {
   for (let round = 0; round < rounds; round++)
-    for (const contender of round % 2 === 0 ? contenders : [...contenders].reverse()) yield [contender, round];
+    for (const contender of inRoundOrder(contenders, round)) yield [contender, round];
 }
 
 function recordFailure(name: string, error: unknown): undefined {

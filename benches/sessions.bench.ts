@@ -16,8 +16,9 @@ import {
   receiveQueued,
   runClient,
 } from './raw-clients.js';
-import { median, Samples } from './samples.js';
+import { Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { median } from './statistics.js';
 
 const CONCURRENCY = 32;
 const DEVICES_ALONE = 50;

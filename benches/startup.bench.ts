@@ -1,11 +1,11 @@
 // Measures the time from starting the server to its first CONNACK: with no data, and after kill -9 with a backlog.
 
 import { Broker, type BrokerKind, builds } from './brokers.js';
+import { LoadGenerator } from './load-generator.js';
 import { elapsedMs, pinToClientCore, stop } from './processes.js';
 import { createSession, publishAll, receiveQueued } from './raw-clients.js';
 import { EARLIER, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
-import { LoadGenerator } from './workloads.js';
 
 const PAYLOAD_BYTES = 4000;
 const BACKLOG_MESSAGES = 5e9 / PAYLOAD_BYTES;
@@ -25,7 +25,7 @@ export async function run(context: BenchContext): Promise<Report> {
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
   const enqueue = ({ port, process }: Broker, count: number) => {
-    const flags = `--persistent --no-drain --prefix backlog --pubs 10 --size ${PAYLOAD_BYTES} --count ${count}`;
+    const flags = `--prefix backlog --pubs 10 --size ${PAYLOAD_BYTES} --fill ${count}`;
     return generator.run(flags, { port, pids: [process.pid] }, SLOW_TIMEOUT_MS);
   };
   pinToClientCore();

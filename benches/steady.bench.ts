@@ -9,8 +9,9 @@ import { Broker, type BrokerKind, natsNode, robustmq } from './brokers.js';
 import { findNats } from './peers.js';
 import { compile, cpuMicroseconds, elapsedMs, freePort } from './processes.js';
 import { concurrently, type Device, openDevice } from './raw-clients.js';
-import { EARLIER, median, OURS, type Row, Samples } from './samples.js';
+import { EARLIER, OURS, type Row, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { median } from './statistics.js';
 
 /** Most code runs once per batch, so V8 needs a long warm-up. `settleMs` covers deferred writes and collections. */
 const FULL = { devices: 900, warmUpMs: 60_000, windowMs: 2000, settleMs: 15_000 };

@@ -44,6 +44,7 @@ export async function writeArtefact(folder, { platform, withNode = false } = {})
     'packaging/debian/robustmq.service',
     'packaging/helm',
     'packaging/monitoring',
+    'benches/DETAILS.md',
     'benches/RESULTS.md',
     'LICENSE',
     'README.md',

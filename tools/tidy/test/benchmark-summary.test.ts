@@ -1,20 +1,47 @@
-import { readFileSync } from 'node:fs';
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
+import { confidenceInterval } from '../../../benches/statistics.js';
 
-const benches = new URL('../../../benches/', import.meta.url);
+const { readPages, withBlock, withSummaries } = await import(
+  new URL('../../../benches/results-page.mjs', import.meta.url).href
+);
+const pages = readPages();
+const results = pages['benches/RESULTS.md'];
 
-it('the summary of the benchmark results follows their tables', async () => {
-  const { withSummary } = await import(new URL('results-page.mjs', benches).href);
-  const page = readFileSync(new URL('RESULTS.md', benches), 'utf8');
-  expect(withSummary(page)).toBe(page);
-  expect(page).not.toContain('| not measured |');
-  const changed = page.replace(/^(\| Idle server, MiB .*\*\*)[\d.]+×/m, (_, start) => `${start}2.00×`);
-  expect(withSummary(changed)).toMatch(/Memory of an idle server.* wins, 2.00×/);
+it("the summary of the benchmark results and the README's table follow the measurements", () => {
+  expect(withSummaries(pages)).toEqual(pages);
+  expect(results + pages['README.md']).not.toContain('not measured');
+});
+
+describe('a new measurement', () => {
+  const withPeerCell = (cell: string) => {
+    const table = `| Measurement | RobustMQ | NATS, always |\n| --- | --- | --- |\n| 200 publishers, messages/s | 12,345 | ${cell} |`;
+    return withSummaries(withBlock(pages, 'cluster', `Measured on 2027-01-01 with 0.1.0\n\n${table}`));
+  };
+
+  it.each([
+    ['11,000 (**1.1×**, 1.02–1.2)', 'wins, 1.1× (1.02–1.2)'],
+    ['11,000 (**1.4×**, 0.90–2.2)', 'even, 1.4× (0.90–2.2)'],
+    ['11,000 (**0.91×**, 0.85–0.97)', 'loses, 0.91× (0.85–0.97)'],
+    ['11,000 (**1.13×**)', 'even, 1.1×'],
+    ['11,000 (**11.62×**)', 'wins, 12×'],
+  ])('of %s is summarized as "%s", with both figures and its release', (cell, verdict) => {
+    const line = `(#three-nodes) (0.1.0) | 12,000 | 11,000 | NATS, always | ${verdict} |`;
+    expect(withPeerCell(cell)['benches/RESULTS.md']).toContain(line);
+  });
+
+  it('reaches the README', () => {
+    expect(withPeerCell('11,000')['README.md']).toContain('| Three nodes, 200 publishers | 12,000 | 11,000 |');
+  });
+});
+
+it('the interval of a ratio follows the t distribution', () => {
+  // The logarithms are -0.1, 0 and 0.1. Their standard error is 0.0577, and t is 4.303 for two degrees of freedom.
+  const [least, most] = confidenceInterval([2 * Math.exp(-0.1), 2, 2 * Math.exp(0.1)]);
+  expect([least, most]).toEqual([expect.closeTo(1.56), expect.closeTo(2.564)]);
 });
 
 it('each section of the benchmark results names its release and machine', () => {
-  const page = readFileSync(new URL('RESULTS.md', benches), 'utf8');
-  const openings = page.match(/^<!-- (?!summary)[\w-]+ -->\n.*/gm) ?? [];
+  const openings: string[] = (results + pages['benches/DETAILS.md']).match(/^<!-- (?!summary)[\w-]+ -->\n.*/gm);
   expect(openings.length).toBeGreaterThan(20);
   expect(openings.filter((text) => !/Measured on [\d-]+ with \d+\.\d+\.\d+.*: \d+ cores/.test(text))).toEqual([]);
 });
