@@ -124,6 +124,11 @@ overrides:
 
 packageExtensionsChecksum: sha256-3MGTjzmjlgnhjcqVqzjDdnL5Y1xWwi2kaTEc0nFiVqM=
 
+patchedDependencies:
+  kafkajs@2.2.4:
+    hash: 418f312d98739d548b4d72511201a117e9b5f1b5468900d28d0c434e7bc553f1
+    path: patches/kafkajs@2.2.4.patch
+
 importers:
 
   .:
@@ -640,7 +645,7 @@ importers:
         version: 30.5.2(@types/node@20.19.43)
       kafkajs:
         specifier: 2.2.4
-        version: 2.2.4
+        version: 2.2.4(patch_hash=418f312d98739d548b4d72511201a117e9b5f1b5468900d28d0c434e7bc553f1)
       typescript:
         specifier: 'catalog:'
         version: 7.0.2
@@ -1024,7 +1029,7 @@ importers:
         version: 30.5.2(@types/node@20.19.43)
       kafkajs:
         specifier: 2.2.4
-        version: 2.2.4
+        version: 2.2.4(patch_hash=418f312d98739d548b4d72511201a117e9b5f1b5468900d28d0c434e7bc553f1)
       mqtt:
         specifier: 'catalog:'
         version: 5.16.0
@@ -10106,7 +10111,7 @@ snapshots:
     optionalDependencies:
       graceful-fs: 4.2.12
 
-  kafkajs@2.2.4: {}
+  kafkajs@2.2.4(patch_hash=418f312d98739d548b4d72511201a117e9b5f1b5468900d28d0c434e7bc553f1): {}
 
   keygrip@1.1.0:
     dependencies:

@@ -67,6 +67,10 @@ packageExtensions:
     dependencies:
       typescript: 6.0.3
 
+patchedDependencies:
+  # Only tests use it. Unless it is throttled, it sets a negative timeout, which Node raises to 1 ms with a warning.
+  kafkajs@2.2.4: patches/kafkajs@2.2.4.patch
+
 overrides:
   # Their newest releases refuse Node 20, which we support.
   pino-pretty>strip-json-comments: 5.0.3
