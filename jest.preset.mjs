@@ -28,6 +28,9 @@ export default {
   coverageProvider: 'v8',
   collectCoverageFrom: ['src/**/*.ts', '!src/gen/**', '!src/**/*.test.ts'],
   maxWorkers: 2,
+  // Jest reports a leak if a worker outlives its tests by this time. The default of 500 ms is too short for a worker
+  // without any open handle to free a heap of a gigabyte on a busy machine.
+  workerGracefulExitTimeout: 5000,
   globalSetup: require.resolve('./scripts/test-global-setup.mjs'),
   testSequencer: require.resolve('./scripts/test-sequencer.mjs'),
   // Long enough for a machine that is busy with something else: tests are about what holds, not about how fast.
