@@ -4,10 +4,9 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
-import { credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft';
-import { type ConnectMetaOptions, connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
+import { type ConnectMetaOptions, connectMeta, type MetaClient, tlsCredentials } from '@robustmq/meta-raft/client';
 import { watchExpiry } from '@robustmq/stdx/certificate-expiry-warnings';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -85,7 +84,7 @@ describe('a cluster with certificates on every port', () => {
     await expect(connect({ endpoints, credentials: foreign.client }).get('k')).rejects.toMatchObject(refused);
     // This client trusts the cluster's CA but presents no certificate.
     const { ca } = await authority.issue('nobody');
-    const withoutOwn = credentials.createSsl(await readFile(ca));
+    const withoutOwn = tlsCredentials({ ca: await readFile(ca) });
     await expect(connect({ endpoints, credentials: withoutOwn }).get('k')).rejects.toMatchObject(refused);
   }, 60_000);
 

@@ -13,6 +13,8 @@ import { freePort, ServerProcess } from '../src/server-process.js';
 afterEach(cleanUp);
 
 const MESSAGES = 20_000;
+/** MQTT.js adds a listener for each QoS 0 message that waits for its socket, and allows 1,000. */
+const AT_ONCE = 1000;
 
 if (!hasPostgres) skipAloud('a bridge to PostgreSQL', 'it is not installed');
 (hasPostgres ? it : it.skip)(
@@ -59,7 +61,8 @@ if (!hasPostgres) skipAloud('a bridge to PostgreSQL', 'it is not installed');
 
     await database.kill();
     const publish = (n: number) => device.publishAsync('sensors/hall/climate', `{"n": ${n}}`, { qos: n % 10 ? 1 : 0 });
-    await Promise.all(Array.from({ length: MESSAGES - 1 }, (_, at) => publish(at + 1)));
+    for (let from = 1; from < MESSAGES; from += AT_ONCE)
+      await Promise.all(Array.from({ length: Math.min(AT_ONCE, MESSAGES - from) }, (_, at) => publish(from + at)));
     await device.endAsync();
     await database.run();
     await arrive(MESSAGES * 0.1);
