@@ -45,7 +45,6 @@ export class CongestionWindow {
   readonly #flights: Flight[] = [];
   #requests = 1;
   #bytes = 1;
-  #cap = { bytes: 0, untilMs: Number.NEGATIVE_INFINITY };
   #baselineMs = 0;
   #wasSmallQuick = true;
   #congestedAtMs = Number.NEGATIVE_INFINITY;
@@ -89,7 +88,6 @@ export class CongestionWindow {
     if (flight.messages === 1 && flight.load.requests === 1 && tookMs < BASELINE.msMax) this.#baselineMs = tookMs;
     const baselineMs = nowMs < this.#suspendedUntilMs ? 0 : this.#baselineMs;
     if (tookMs <= Math.max(QUICK_MS, BASELINE.tolerance * baselineMs)) this.#grow(flight);
-    if (nowMs < this.#cap.untilMs) this.#bytes = Math.min(this.#bytes, this.#cap.bytes);
   }
 
   /** Grows to at most twice the load that the request has tested, so that light traffic does not open the window. */
@@ -109,11 +107,6 @@ export class CongestionWindow {
     this.#congestedAtMs = nowMs;
     // The target may still be running the abandoned requests, so it gets no additional one until it responds.
     this.#overdueAfterMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** Keeps the window from growing beyond `bytes` for a while. */
-  capAt(bytes: number, untilMs: number): void {
-    this.#cap = { bytes, untilMs };
   }
 
   shrinkTo(bytes: number): void {

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import { createServer as createTcpServer, type Server } from 'node:net';
 import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import mqtt from 'mqtt';
@@ -125,6 +126,33 @@ describe('acceptStream()', () => {
     const [error] = await nextEvent(stranger, 'error');
     stranger.end(true);
     expect(String(error)).toMatch(/[Nn]ot authorized/);
+  });
+
+  it('does not overwrite bytes that a stream holds for a slow reader', async () => {
+    const held: Buffer[] = [];
+    const unfinished: (() => void)[] = [];
+    const stream = new Duplex({
+      read: () => {},
+      write: (chunk, _encoding, done) => {
+        held.push(chunk);
+        unfinished.push(done);
+      },
+    });
+    const finishWrite = async () => {
+      await nextTurn();
+      unfinished.shift()?.();
+    };
+    broker.acceptStream(stream, { scope: 'loopback' });
+    stream.push(Buffer.from('100c00044d5154540402000000008206000100016100', 'hex')); // CONNECT, and SUBSCRIBE to `a`
+    while (!Buffer.concat(held).includes('9003000100', 'hex')) await finishWrite(); // SUBACK
+    const payloads = Array.from({ length: 20 }, (_, n) => `<${n}>`);
+    for (const [n, payload] of payloads.entries()) {
+      await broker.publish({ topicName: 'a', payload });
+      await (n % 2 === 0 ? nextTurn() : finishWrite()); // the stream falls behind, so the broker queues bytes
+    }
+    while (!Buffer.concat(held).includes('<19>')) await finishWrite();
+    expect(String(Buffer.concat(held)).match(/<\d+>/g)).toEqual(payloads);
+    stream.destroy();
   });
 
   it('releases a stream that never emits close', async () => {
