@@ -1,17 +1,23 @@
 // The size of a webhook's batches under a rate limit.
 
 import { expect, it } from '@jest/globals';
+import { pause } from '@robustmq/stdx/pause';
 import { payloadOf, rateLimit, type Service, webhookTarget } from './slow-targets.js';
 import { TwoBrokers } from './two-brokers.js';
 
-/** Returns how many messages of a backlog arrive within the time, with `batch = 100`. */
-async function sentOf(messages: number, seconds: number, serviceOf: (two: TwoBrokers) => Service): Promise<number> {
+/** Returns how many messages of a backlog arrive within the time. */
+async function sentOf(
+  messages: number,
+  seconds: number,
+  serviceOf: (two: TwoBrokers) => Service,
+  { batch = 100, topics = 500 } = {},
+): Promise<number> {
   await using two = await TwoBrokers.start();
-  const { createSink } = webhookTarget(two.clock, serviceOf(two), { batch: 100 });
+  const { createSink } = webhookTarget(two.clock, serviceOf(two), { batch });
   const { stats } = await two.startBridge({ url: ['http://target'], out: ['t/# -> all'] }, { createSink });
   await Promise.all(
     Array.from({ length: messages }, (_, n) =>
-      two.edge.broker.publish({ topicName: `t/${n % 500}`, payload: payloadOf(n), qos: 1 }),
+      two.edge.broker.publish({ topicName: `t/${n % topics}`, payload: payloadOf(n), qos: 1 }),
     ),
   );
   for (let second = 0; second < seconds && stats.sent < messages; second++) await two.clock.advanceAndSettle(1000);
@@ -49,4 +55,33 @@ it("a topic's batch shrinks to a limit on messages, although the requests of ano
   for (let second = 0; second < 150; second++)
     await Promise.all([second % 5 === 0 && publish('t/heartbeat', 'beat'), two.clock.advanceAndSettle(1000)]);
   expect(stored().filter((id) => id !== 'beat')).toHaveLength(300);
+});
+
+it('a limit on messages per minute gets a batch that passes within minutes', async () => {
+  const perMinute = ({ clock }: TwoBrokers): Service => {
+    const used = new Map<number, number>();
+    return async ({ ids }) => {
+      const minute = Math.floor(clock.now() / 60_000);
+      const total = (used.get(minute) ?? 0) + ids.length;
+      if (total > 60) return { status: 429, retryAfter: String(Math.ceil(60 - ((clock.now() / 1000) % 60))) };
+      used.set(minute, total);
+      return {};
+    };
+  };
+  expect(await sentOf(200, 420, perMinute, { topics: 1 })).toBe(200);
+});
+
+it('a target that has asked for pauses during its maintenance then gets its backlog at full speed', async () => {
+  const withMaintenance = ({ clock }: TwoBrokers): Service => {
+    let accepted = 0;
+    let endMs: number | undefined;
+    return async ({ ids, signal }) => {
+      if (accepted >= 200) endMs ??= clock.now() + 45_000;
+      if (clock.now() < (endMs ?? 0)) return { status: 429, retryAfter: '5' };
+      accepted += ids.length;
+      await pause(clock, 200, signal);
+      return {};
+    };
+  };
+  expect(await sentOf(3000, 70, withMaintenance, { batch: 10 })).toBe(3000);
 });

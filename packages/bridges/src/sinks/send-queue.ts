@@ -44,13 +44,14 @@ const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 256;
 /** The queue is stalled after this many deferrals of one message, or consecutive signs of overload. */
 const STALLED_AFTER = 3;
-/** After this many pauses without a success, the limit may count messages instead of requests. */
-const SHRINK_AFTER = 8;
+/** After this many pauses without a success, or after two that take this long, the limit may count messages. */
+const SHRINK_AFTER = { pauses: 8, ms: 60_000 } as const;
 /**
  * Trying the same batch size again would cost those pauses again, so the smaller size lasts for a multiple of their
  * length. Short ones prove nothing: they also occur under a limit on requests, until the pacer has found its rate.
+ * A target that has only been in maintenance asks for no further pause, so the cap applies only shortly after one.
  */
-const CAP = { pausedMsMin: 5000, times: 10, msMax: 600_000 } as const;
+const CAP = { pausedMsMin: 5000, times: 10, msMax: 600_000, afterPauseMs: 10_000 } as const;
 
 type Stall<Item> = Pick<Retry<Item>, 'item' | 'deferral' | 'untilMs'>;
 
@@ -80,6 +81,8 @@ export class SendQueue<Item extends Queued> {
   #overload: (Stall<Item> & { count: number }) | undefined;
   /** The throttled batches since one of at least half their size has passed, and the size of the latest. */
   #refused = { count: 0, bytes: 0 };
+  /** The largest batch under a limit that seems to count messages. */
+  #cap = { bytes: 0, untilMs: Number.NEGATIVE_INFINITY };
   #items: Item[] = [];
   #consecutiveFailures = 0;
   #noRetryBeforeMs = 0;
@@ -220,10 +223,11 @@ export class SendQueue<Item extends Queued> {
     this.#refused = { count: this.#refused.count + 1, bytes: flight.bytes };
     const ofLane = isRepeated ? Math.min(retry.attempts + 1, this.#refused.count) : 0;
     const { pauses } = this.#pacer;
-    const { count, ms } = ofLane > pauses.count ? { count: ofLane, ms: BACKOFF_MS.first * 2 ** (ofLane - 1) } : pauses;
-    if (count === SHRINK_AFTER && ms >= CAP.pausedMsMin)
-      this.#window.capAt(flight.bytes / 2, nowMs + Math.min(CAP.times * ms, CAP.msMax));
-    if (isBisecting || count >= SHRINK_AFTER) this.#window.shrinkTo(flight.bytes / 2);
+    const { count, ms } = ofLane > pauses.count ? { count: ofLane, ms: BACKOFF_MS.first * 2 ** ofLane } : pauses;
+    const mayCountMessages = count >= SHRINK_AFTER.pauses || (count > 1 && ms >= SHRINK_AFTER.ms);
+    if (mayCountMessages && ms >= CAP.pausedMsMin && (count === SHRINK_AFTER.pauses || nowMs >= this.#cap.untilMs))
+      this.#cap = { bytes: flight.bytes / 2, untilMs: nowMs + Math.min(CAP.times * ms, CAP.msMax) };
+    if (isBisecting || mayCountMessages || nowMs < this.#cap.untilMs) this.#window.shrinkTo(flight.bytes / 2);
   }
 
   /** Whether a message of an in-flight batch was on its last attempt, so that this deferral rejects it. */
@@ -268,7 +272,10 @@ export class SendQueue<Item extends Queued> {
   }
 
   #room(nowMs: number): Room {
-    return { small: this.#window.room('small', nowMs), large: this.#window.room('large', nowMs) };
+    const isCapped = nowMs < Math.min(this.#cap.untilMs, (this.#overload?.untilMs ?? 0) + CAP.afterPauseMs);
+    const room = (size: Size) =>
+      Math.min(this.#window.room(size, nowMs), isCapped ? this.#cap.bytes : Number.POSITIVE_INFINITY);
+    return { small: room('small'), large: room('large') };
   }
 
   #dueMs(retry: Retry<Item>, room: Room): number {
