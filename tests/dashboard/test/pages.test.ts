@@ -190,13 +190,26 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
+  test('names an unresponsive node above each page, and does not deny what it may hold', async () => {
+    server.show('silent-node');
+    const { page, faults } = await open(browser, server.url, desk);
+    for (const [view] of VIEWS) {
+      await page.goto(`${server.url}/${view}`);
+      await page.locator('main > :first-child').getByText('No response from node 3').waitFor();
+    }
+    await page.goto(`${server.url}/#/clients?q=no-such-client`);
+    await page.getByText('It is unknown whether there are such clients. No response from node 3').waitFor();
+    expect(await page.getByText('No client matches').count()).toBe(0);
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
   test('leads from the overview to the silent topics, and forgets one', async () => {
     server.show('silent-node');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(server.url);
     await page.getByRole('link', { name: 'Watch 3 silent' }).waitFor();
     await page.getByRole('region', { name: 'Problems' }).getByRole('link', { name: 'Show topics' }).click();
-    await page.getByText('Node 3 did not respond').waitFor();
     const row = page.locator('.row', { has: page.getByRole('link', { name: 'garden/north/valve' }) });
     await row.getByText('silent for 5 h 12 min; usual interval 30 s, longest gap 2 min').waitFor();
     await row.getByRole('button', { name: 'Forget…' }).click();

@@ -7,7 +7,6 @@ import { usePolling } from '../data/use-polling.js';
 import { bytes, duration, formatInteger, truncateMiddle } from '../format.js';
 import { CopyButton, withServerFlags } from './copyable-command.js';
 import { type Column, DataTable } from './data-table.js';
-import { describeUnreachable } from './node-name.js';
 
 const about = ({ isEstimated }: Backlog): string => (isEstimated ? 'about ' : '');
 
@@ -75,7 +74,6 @@ export function BacklogTable(): JSX.Element | null {
         items={data.backlogs}
         keyOf={({ kind, name, bytes }) => `${kind} ${kind === 'group' ? bytes : ''} ${name}`}
       />
-      {data.unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(data.unreachableNodes)}</p>}
     </section>
   );
 }

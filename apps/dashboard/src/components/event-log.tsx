@@ -25,8 +25,9 @@ export function EventsSince({ events }: { events: EventList }): JSX.Element {
   const isEmpty = items.length === 0;
   return (
     <p class="dim">
-      {isEmpty && (since ? `No events since ${since}. ` : 'No events are recorded. ')}
       {unreachableNodes.map(({ nodeId }) => `Node ${withHost(nodeId)} is not responding, so its events are missing. `)}
+      {isEmpty &&
+        `No events ${since ? `since ${since}` : 'are recorded'}${unreachableNodes.length > 0 ? ' on the other nodes' : ''}. `}
       {recentlyStartedNodes.map(({ nodeId, startedAt }) => `Node ${withHost(nodeId)} started at ${time(startedAt)}. `)}
       {!isEmpty && since && unreachableNodes.length === 0 && `Complete since ${since}. `}
       {since && 'Earlier events may have been discarded: each node stores up to 20,000, until it restarts.'}

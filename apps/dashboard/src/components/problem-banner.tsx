@@ -4,9 +4,11 @@ import type { Alarm } from '../data/api-types.js';
 import { outage, reconnect, updateError } from '../data/live-stream.js';
 import { overview } from '../data/overview.js';
 import { link } from '../data/router.js';
+import { unreachableNodes } from '../data/unreachable-nodes.js';
 import { clockTime, duration } from '../format.js';
 import { ServerCommand } from './copyable-command.js';
 import { nowMs } from './current-time.js';
+import { describeUnreachable } from './node-name.js';
 
 /** While an update error persists, the server repeats it at least this often. */
 const FAILURE_MS = 6000;
@@ -17,7 +19,8 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
   const failed =
     !broken && updateError.value && nowMs.value - updateError.value.atMs < FAILURE_MS ? updateError.value : undefined;
   const problems = (overview.value?.alarms ?? []).filter(({ severity }) => all || severity === 'critical');
-  if (!broken && !failed && problems.length === 0) return null;
+  const unreachable = describeUnreachable(unreachableNodes.value);
+  if (!broken && !failed && !unreachable && problems.length === 0) return null;
   return (
     <section class="problems" aria-label="Problems">
       {broken && (
@@ -37,6 +40,15 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
           <span class="st wait" />
           <p>
             <b>Part of this page is out of date.</b> <span class="more">{failed.reason}</span>
+          </p>
+        </div>
+      )}
+      {unreachable && (
+        <div class="problem soft">
+          <span class="st wait" />
+          <p>
+            <b>{unreachable}</b> The clients, sessions and events there are unknown, so lists and counts may be
+            incomplete.
           </p>
         </div>
       )}

@@ -1,6 +1,7 @@
 // A polling hook for data that the live stream does not carry.
 import { useCallback, useEffect, useState } from 'preact/hooks';
 import { get, getAll, type ListPage, type RequestError } from './api-client.js';
+import { useUnreachableNodesOf } from './unreachable-nodes.js';
 
 /** A request that has taken this long is abandoned, so that a dead connection does not end the polling. */
 const TIMEOUT_MS = 60_000;
@@ -52,6 +53,7 @@ export function usePolling<Body>(
       pending?.abort.abort();
     };
   }, [load, everyMs]);
+  useUnreachableNodesOf(state.data);
   return {
     ...state,
     staleSinceMs: state.error || state.isOverdue ? state.atMs : undefined,

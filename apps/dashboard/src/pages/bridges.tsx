@@ -1,7 +1,8 @@
 import type { JSX } from 'preact';
+import { Absence } from '../components/absence.js';
 import { Command } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { describeUnreachable, withHost } from '../components/node-name.js';
+import { withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import type { Bridge, BridgeList, OrphanedBridgeQueue } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
@@ -25,7 +26,7 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
 
 export function Bridges(): JSX.Element {
   const polled = useWholeList<BridgeList>('/bridges', 2_000);
-  const { items = [], orphanedQueues = [], problems = [], unreachableNodes = [] } = polled.data ?? {};
+  const { items = [], orphanedQueues = [], problems = [] } = polled.data ?? {};
   const rows = [...items, ...orphanedQueues];
   return (
     <>
@@ -37,8 +38,11 @@ export function Bridges(): JSX.Element {
             <Message text={message} />
           </p>
         ))}
-        {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
-        {polled.data && rows.length + problems.length + unreachableNodes.length === 0 && <NoBridge />}
+        {polled.data && rows.length + problems.length === 0 && (
+          <Absence of="bridges">
+            <NoBridge />
+          </Absence>
+        )}
       </PolledSection>
     </>
   );

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { State } from '../components/client-state-badge.js';
 import { closest } from '../components/closest-ancestor.js';
 import { hostOf } from '../components/node-name.js';
@@ -205,7 +206,11 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
         <p class="tools">and {formatInteger(total - items.length)} more: search for an id, a user or an address</p>
       )}
       {list.isLoaded && items.length === 0 && (
-        <p class="tools">No client matches. Only clients that are connected or have a session are listed.</p>
+        <p class="tools">
+          <Absence of="such clients">
+            No client matches. Only clients that are connected or have a session are listed.
+          </Absence>
+        </p>
       )}
       {list.error && <p class="tools lost-t">{list.error.message}</p>}
     </div>

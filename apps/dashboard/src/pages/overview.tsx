@@ -1,6 +1,7 @@
 import type { JSX, TargetedPointerEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { countTicksOf, linePath } from '../charts/line-geometry.js';
+import { Absence } from '../components/absence.js';
 import { AttentionNotices } from '../components/attention-notices.js';
 import { BacklogTable } from '../components/backlog-table.js';
 import { closest } from '../components/closest-ancestor.js';
@@ -375,7 +376,11 @@ function RecentEvents({ events }: { events: readonly BrokerEvent[] | undefined }
         </a>
       </div>
       <EventLog events={events?.slice(0, 6) ?? []} />
-      {events?.length === 0 && <p class="dim">No events since the nodes started.</p>}
+      {events?.length === 0 && (
+        <p class="dim">
+          <Absence of="events">No events since the nodes started.</Absence>
+        </p>
+      )}
     </section>
   );
 }

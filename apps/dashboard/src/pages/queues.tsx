@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { withServerFlags } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { Warnings } from '../components/error-text.js';
-import { describeUnreachable } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import type { Queue, QueueList } from '../data/api-types.js';
 import { lacksWorkers } from '../data/attention.js';
@@ -54,7 +54,7 @@ const columnsFor = (chosen: Queue | undefined): Column<Queue>[] => [
 
 export function Queues(): JSX.Element {
   const polled = useWholeList<QueueList>('/queues', 3000);
-  const { items = [], unreachableNodes = [] } = polled.data ?? {};
+  const { items = [] } = polled.data ?? {};
   // The name of a queue, or a shared subscription.
   const name = route.value.query.get('name');
   const chosen = items.find((queue) => name === null || queue.name === name || queue.subscription === name);
@@ -65,11 +65,12 @@ export function Queues(): JSX.Element {
       <PolledSection title="Queues" polled={polled}>
         <DataTable columns={columnsFor(chosen)} items={items} keyOf={(queue) => queue.name} />
         <Warnings warnings={[...warnings].slice(0, WARNINGS_MAX)} />
-        {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
         {polled.data && items.length === 0 && (
           <p class="summary">
-            There are no queues. A queue stores jobs until a worker has handled them. Create one with{' '}
-            <code>{withServerFlags("robust-server queues add workers --filter 'jobs/#'")}</code>.
+            <Absence of="queues">
+              There are no queues. A queue stores jobs until a worker has handled them. Create one with{' '}
+              <code>{withServerFlags("robust-server queues add workers --filter 'jobs/#'")}</code>.
+            </Absence>
           </p>
         )}
       </PolledSection>

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { Absence } from '../components/absence.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
@@ -47,7 +48,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 export function Quotas(): JSX.Element {
   const { data, error } = usePolling<QuotaAccountList>('/quotas', { limit: ACCOUNTS_MAX }, REFRESH_MS);
-  const { items = [], total = 0, unreachableNodes = [] } = data ?? {};
+  const { items = [], total = 0 } = data ?? {};
   const rows = items.flatMap(({ limits, ...account }) =>
     limits.filter(({ state }, rank) => rank === 0 || state !== 'ok').map((usage) => ({ ...account, ...usage })),
   );
@@ -60,10 +61,17 @@ export function Quotas(): JSX.Element {
       <ErrorText error={error} />
       {data?.quotas.length === 0 && (
         <p class="dim">
-          There are no quotas. To limit users or customers, add a <code>[quotas.NAME]</code> table to the configuration.
+          <Absence of="quotas">
+            There are no quotas. To limit users or customers, add a <code>[quotas.NAME]</code> table to the
+            configuration.
+          </Absence>
         </p>
       )}
-      {data && data.quotas.length > 0 && total === 0 && <p class="dim">No account is in use.</p>}
+      {data && data.quotas.length > 0 && total === 0 && (
+        <p class="dim">
+          <Absence of="accounts in use">No account is in use.</Absence>
+        </p>
+      )}
       <DataTable
         columns={COLUMNS}
         items={rows}
@@ -74,11 +82,6 @@ export function Quotas(): JSX.Element {
           And {formatInteger(total - items.length)} more. <code>quotas list --matching NAME</code> finds an account.
         </p>
       )}
-      {unreachableNodes.map(({ nodeId, reason }) => (
-        <p key={nodeId} class="dim after">
-          Node {nodeId} did not respond: {reason}.
-        </p>
-      ))}
     </>
   );
 }

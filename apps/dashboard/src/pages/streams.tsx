@@ -3,7 +3,7 @@ import { Command, ServerCommand } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { describeUnreachable, withHost } from '../components/node-name.js';
+import { withHost } from '../components/node-name.js';
 import type { PendingStreamChange, Stream, StreamList } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
@@ -26,9 +26,6 @@ export function Streams(): JSX.Element {
       <DataTable columns={columnsFor(chosen)} items={data?.items ?? []} keyOf={(stream) => stream.name} />
       {data?.items.some(({ state }) => state === 'removed') && (
         <p class="dim after">A removed stream receives no messages, and is listed until its last one expires.</p>
-      )}
-      {data && data.unreachableNodes.length > 0 && (
-        <p class="dim after">{describeUnreachable(data.unreachableNodes)}</p>
       )}
       {data && name !== null && !chosen && <p class="after">There is no stream “{name}”.</p>}
       {hasRole('read') && <KafkaGroups />}

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import type { Point } from '../components/chart.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
@@ -153,7 +154,14 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
  */
 function NoMessage({ row, isKnown }: { row: TopicSummary | undefined; isKnown: boolean }): JSX.Element | null {
   if (!row && !isKnown) return null;
-  if (!row) return <p>This topic has no retained message, and none has been published since the page was opened.</p>;
+  if (!row)
+    return (
+      <p>
+        <Absence of="messages on this topic">
+          This topic has no retained message, and none has been published since the page was opened.
+        </Absence>
+      </p>
+    );
   return (
     <div class="value">
       <strong>{formatCompact(row.subtreeMessagesPerSecond)}</strong>

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { PinnedCharts } from '../components/pinned-charts.js';
 import { PublishForm } from '../components/publish-form.js';
 import { SegmentedControl } from '../components/segmented-control.js';
@@ -144,8 +145,8 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
       {lines.length === 0 && matching ? (
         <p class="tools">
           <span>
-            Nothing matches “{matching}”. <a href={link('why', { topic: matching })}>Find out why</a> messages do not
-            arrive.
+            <Absence of="such topics">Nothing matches “{matching}”.</Absence>{' '}
+            <a href={link('why', { topic: matching })}>Find out why</a> messages do not arrive.
           </span>
         </p>
       ) : (
@@ -189,7 +190,9 @@ function NoTopic(): JSX.Element {
     <div class="first">
       <h1>Waiting for a message</h1>
       <p>
-        There are no retained messages. Other topics appear when their next message is published.{' '}
+        <Absence of="topics">
+          There are no retained messages. Other topics appear when their next message is published.
+        </Absence>{' '}
         {clients != null && `${clients === 1 ? '1 client is' : `${formatInteger(clients)} clients are`} connected. `}
         {hasRole('operate') && 'You can publish a message here.'}
       </p>

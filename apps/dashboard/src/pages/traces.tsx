@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
@@ -108,7 +109,11 @@ function Entries(): JSX.Element {
   return (
     <section>
       <h2>Packets</h2>
-      {entries.length === 0 && <p class="dim">No packets yet.</p>}
+      {entries.length === 0 && (
+        <p class="dim">
+          <Absence of="packets">No packets yet.</Absence>
+        </p>
+      )}
       <table class="stack brief packets">
         <tbody>
           {entries.toReversed().map((entry) => (

@@ -1,5 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { CopyButton, ServerCommand, withServerFlags } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
 import { describeUnreachable } from '../components/node-name.js';
@@ -10,6 +11,7 @@ import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { recentEvents } from '../data/recent-events-store.js';
 import { link, navigate, route } from '../data/router.js';
+import { useUnreachableNodesOf } from '../data/unreachable-nodes.js';
 import { clockTime } from '../format.js';
 import { EventTable } from './events.js';
 import { LossTable } from './losses.js';
@@ -115,6 +117,7 @@ function DiagnosisView({ question }: { question: Query }): JSX.Element | null {
     const input = { action, clientId: client || undefined, topic: (action !== 'connect' && topic) || undefined };
     get<Diagnosis>('/diagnosis', input).then(setResult, (failed: Error) => setError(failed.message));
   }, [client, action, topic]);
+  useUnreachableNodesOf(result);
   if (error) return <p class="lost-t">{error}</p>;
   if (!result) return null;
   return (
@@ -141,7 +144,9 @@ function DiagnosisView({ question }: { question: Query }): JSX.Element | null {
             {result.recentEvents.length > 0 ? (
               <EventLog events={result.recentEvents} />
             ) : (
-              <p>{nothingSince(result.eventHistoryCompleteSince, checkedMs)}</p>
+              <p>
+                <Absence of="recent events">{nothingSince(result.eventHistoryCompleteSince, checkedMs)}</Absence>
+              </p>
             )}
           </div>
         </section>

@@ -1,9 +1,11 @@
 import type { JSX, TargetedKeyboardEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { Name } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
 import type { ClientList, TopicList } from '../data/api-types.js';
 import { link, type Page, searchText, updateQuery } from '../data/router.js';
+import { useUnreachableNodesOf } from '../data/unreachable-nodes.js';
 
 const HINTS: Partial<Readonly<Record<Page, string>>> = {
   topics: 'Find topics by name or filter, such as garden/#',
@@ -22,7 +24,9 @@ const FOUND_MAX = 5;
 /** The global search field. It filters the list on list pages, and suggests clients and topics on other pages. */
 export function Search({ page }: { page: Page }): JSX.Element {
   const filters = HINTS[page] !== undefined;
-  const [found, setFound] = useState<readonly Found[] | undefined>();
+  const [response, setResponse] = useState<Awaited<ReturnType<typeof find>>>();
+  useUnreachableNodesOf(response);
+  const found = response?.items;
   const [chosen, choose] = useState(0);
   const [typed, setTyped] = useState('');
   const text = filters ? searchText() : typed;
@@ -30,10 +34,10 @@ export function Search({ page }: { page: Page }): JSX.Element {
   // Clear the search when the page changes.
   useEffect(() => setTyped(''), [page]);
   useEffect(() => {
-    setFound(undefined);
+    setResponse(undefined);
     if (filters || text.trim() === '') return;
     const abort = new AbortController();
-    const timer = setTimeout(() => find(text.trim(), abort.signal).then(setFound, () => undefined), WAIT_MS);
+    const timer = setTimeout(() => find(text.trim(), abort.signal).then(setResponse, () => undefined), WAIT_MS);
     return () => {
       clearTimeout(timer);
       abort.abort();
@@ -41,7 +45,7 @@ export function Search({ page }: { page: Page }): JSX.Element {
   }, [text, filters]);
   const leave = (): void => {
     setText('');
-    setFound(undefined);
+    setResponse(undefined);
   };
   const press = (event: TargetedKeyboardEvent<HTMLInputElement>): void => {
     if (event.key === 'Escape') {
@@ -83,15 +87,16 @@ export function Search({ page }: { page: Page }): JSX.Element {
   );
 }
 
-async function find(text: string, signal: AbortSignal): Promise<readonly Found[]> {
+async function find(text: string, signal: AbortSignal) {
   const [clients, topics] = await Promise.all([
     get<ClientList>('/clients', { search: text, limit: FOUND_MAX }, signal),
     get<TopicList>('/topics', { search: text, limit: FOUND_MAX }, signal),
   ]);
-  return [
+  const items: readonly Found[] = [
     ...clients.items.map(({ clientId: id }): Found => ({ text: id, kind: 'client', href: link('clients', { id }) })),
     ...topics.items.map(({ topic }): Found => ({ text: topic, kind: 'topic', href: link('topics', { name: topic }) })),
   ];
+  return { items, unreachableNodes: [...clients.unreachableNodes, ...topics.unreachableNodes] };
 }
 
 interface FoundListProps {
@@ -105,7 +110,7 @@ function FoundList({ found, chosen, text, onLeave }: FoundListProps): JSX.Elemen
   if (found.length === 0) {
     return (
       <p id="found" role="status">
-        No client or topic matches “{text}”.
+        <Absence of="such clients or topics">No client or topic matches “{text}”.</Absence>
       </p>
     );
   }
