@@ -13,6 +13,8 @@ export interface RunOptions {
   readonly stop?: AbortSignal;
   /** Called with each line of standard error. */
   readonly onRemark?: (line: string) => unknown;
+  /** Called with each line of both streams. */
+  readonly onLine?: (line: string) => unknown;
 }
 
 export function commandTable(streams?: CommandStreams, { variables = {}, stop }: RunOptions = {}) {
@@ -23,11 +25,11 @@ export function commandTable(streams?: CommandStreams, { variables = {}, stop }:
 
 /** Rejects with the error of the command. */
 export async function runCommand(argv: readonly string[], options: RunOptions = {}) {
-  const { input = '', isTerminal = false, onRemark } = options;
+  const { input = '', isTerminal = false, onRemark, onLine } = options;
   const [lines, remarks]: [string[], string[]] = [[], []];
   const streams = {
-    writeOutput: (line: string) => lines.push(line),
-    writeError: (line: string) => remarks.push(line) && onRemark?.(line),
+    writeOutput: (line: string) => lines.push(line) && onLine?.(line),
+    writeError: (line: string) => remarks.push(line) && (onRemark ?? onLine)?.(line),
     isOutputTerminal: isTerminal,
     input: Object.assign(Readable.from(input === '' ? [] : [input]), { isTTY: isTerminal }),
     prompts: new PassThrough(),

@@ -246,12 +246,12 @@ export const accessCommands: readonly AdminCommand[] = [
       const { setRuleSet } = await import('../operations/access-rules.js');
       const { toV1TriedRules } = await import('../http-api/v1/access-control.js');
       const preview = await client.preview(setRuleSet, { name: given.name, rules: given.rules ?? [] });
-      const { permissionChanges, omittedChangeCount, warnings, unreachableNodes } = preview;
+      const { permissionChanges, omittedChangeCount, warnings } = preview;
       const v1 = toV1TriedRules(preview); // its summary ends with the first warning
       const lines = permissionChanges.map(({ change, message }) => `  ${change === 'lost' ? '-' : '+'} ${message}`);
       result(withV1Fields(preview, v1), [v1.say, ...lines]);
       if (omittedChangeCount > 0) remark(`and ${omittedChangeCount} more`);
-      return warn({ warnings: warnings?.slice(1), unreachableNodes });
+      return warn({ warnings: warnings?.slice(1) });
     },
   }),
   serverCommand({

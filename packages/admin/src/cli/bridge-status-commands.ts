@@ -12,11 +12,11 @@ import { withStoredConfig } from './stored-config-source.js';
 /** Uses the report of the brokers, which needs no metadata. */
 export async function listBridges(
   { url }: RemoteFlags,
-  { client, load, remark, result }: CommandContext,
+  { client, load, remarkEmpty, result }: CommandContext,
 ): Promise<undefined> {
   const configured = url === undefined ? Object.keys((await withStoredConfig(load())).config.bridges) : [];
   const bridges = allBridges(await client.report('brokers'), configured);
-  if (bridges.length === 0) remark('no bridges are configured; see docs/bridges.md');
+  if (bridges.length === 0) remarkEmpty('no bridges are configured', 'see docs/bridges.md');
   const lines = bridges.map(({ say }) => say);
   return result(bridges, lines);
 }

@@ -9,7 +9,7 @@ import { hasCode } from '../client/admin-client.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { REMOVAL_FLAGS } from './config-flags.js';
-import { asLine, asUnreachable, NODE_ARG, onceOffline } from './node-commands.js';
+import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 import { balanceClients } from './rebalance-clients.js';
 
 /** `brokers remove` fails if re-replication makes no progress for this long. */
@@ -79,23 +79,21 @@ export const brokerCommands: readonly AdminCommand[] = [
   }),
 ];
 
-async function list({ json }: TerminalFlags, { client, result, warn }: CommandContext): Promise<undefined> {
+async function list({ json }: TerminalFlags, { client, result }: CommandContext): Promise<undefined> {
   const { answers, missing, silentNodes = [] } = await client.report('brokers');
   // The report also works with a server of an earlier version, which lacks this operation.
   const nodes = json
     ? await client.call((await operations()).listNodes, { limit: 1000 }).catch(() => undefined)
     : undefined;
-  result({ ...nodes, answers, missing, silentNodes }, [
+  return result({ ...nodes, answers, missing, silentNodes }, [
     ...answers.map(describe),
     ...silentNodes.map((silent) => describeUnreachable(silent, clock.wallTime())),
   ]);
-  return warn(asUnreachable(missing.filter(({ node }) => !silentNodes.some((silent) => silent.node === node))));
 }
 
-async function balance({ client, load, print, result, warn }: CommandContext): Promise<ExitCode> {
+async function balance({ client, load, print, result }: CommandContext): Promise<ExitCode> {
   const { rebalanceClients } = await operations();
   let report = await client.report('brokers');
-  warn(asUnreachable(report.missing));
   const exitCode = await balanceClients({
     clock,
     durationMs: load().config.mqtt.cluster.drain_seconds * 1000,

@@ -13,7 +13,6 @@ import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
-import { asUnreachable } from './node-commands.js';
 import { pruneCommand } from './prune-command.js';
 import { eventLines, type TimeFormats, table, timeText } from './text-output.js';
 
@@ -64,7 +63,7 @@ export const clientCommands: readonly AdminCommand[] = [
     about: 'show the subscriptions, queued messages and events of a client',
     args,
     examples: [{ typed: 'clients show press-4', does: 'show a client, connected or offline' }],
-    run: async ({ client: clientId, json }, { client, result, remark, warn, times, isOutputTerminal }) => {
+    run: async ({ client: clientId, json }, { client, result, remark, times, isOutputTerminal }) => {
       const { getClient } = await import('../operations/clients.js');
       const { toV1Client } = await import('../http-api/v1/clients.js');
       const found = await client.call(getClient, { clientId });
@@ -77,7 +76,6 @@ export const clientCommands: readonly AdminCommand[] = [
       result(withV1Fields(found, v1), formatClient(found, { times, formatCount }, v1.say));
       if (!json && !isOutputTerminal && bounds.length > 0)
         remark(`upper bounds, not exact counts: ${bounds.join(', ')}`);
-      warn(found);
     },
   }),
   serverCommand({
@@ -129,8 +127,8 @@ async function listClients(
   { matching = '', json }: { readonly matching?: string | undefined; readonly json?: boolean | undefined },
   context: CommandContext,
 ): Promise<void> {
-  const { client, result, remark, warn } = context;
-  const { total, clients, missing } = await client.report('clients', matching);
+  const { client, result, remark, remarkEmpty } = context;
+  const { total, clients } = await client.report('clients', matching);
   const read = () => detailsOf(matching, clients.length, context);
   const reading = total === 0 ? undefined : json ? read() : context.isOutputTerminal ? withRates(read) : undefined;
   const details = new Map((await reading?.catch(() => undefined))?.items.map((one) => [one.clientId, one]));
@@ -146,9 +144,8 @@ async function listClients(
     clients.map((one) => ({ ...details.get(one.clientId), ...one })),
     context.isOutputTerminal ? table(['CLIENT', 'USER', 'ADDRESS', 'MQTT', 'NODE', ...RATE_HEADINGS], rows) : lines,
   );
-  if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that responded' : ''}`);
+  if (total === 0) remarkEmpty('no client is connected');
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
-  warn(asUnreachable(missing));
 }
 
 const RATE_HEADINGS = ['PUBLISHED/S', 'RECEIVED/S'];
@@ -166,7 +163,7 @@ async function withRates<List>(read: () => Promise<List>): Promise<List> {
 async function listSorted(
   search: string | undefined,
   order: keyof typeof ORDERS,
-  { client, result, remark, warn }: CommandContext,
+  { client, result, remark, remarkEmpty }: CommandContext,
 ): Promise<void> {
   const { listClients: operation } = await import('../operations/clients.js');
   // The longest queues are usually those of offline sessions.
@@ -178,14 +175,13 @@ async function listSorted(
     countText(one.queuedMessages, { isExact: one.queuedMessagesIsExact }),
   ]);
   result(list.items, table(['CLIENT', 'USER', 'ADDRESS', 'NODE', ...RATE_HEADINGS, 'QUEUED'], rows));
-  if (list.total === 0) remark('no client is connected');
+  if (list.total === 0) remarkEmpty('no client is connected');
   else if (list.total > rows.length) remark(`and ${list.total - rows.length} more`);
-  warn(list);
 }
 
 async function listOffline(
   search: string | undefined,
-  { client, result, remark, warn }: CommandContext,
+  { client, result, remark, remarkEmpty }: CommandContext,
 ): Promise<void> {
   const { listClients: operation } = await import('../operations/clients.js');
   const list = await client.call(operation, { search, connected: false, sortBy: 'queuedMessages', limit: 1000 });
@@ -197,9 +193,8 @@ async function listOffline(
     one.sessionNodeId,
   ]);
   result(list.items, table(['CLIENT', 'USER', 'QUEUED', 'OFFLINE SINCE', 'NODE'], rows));
-  if (list.total === 0) remark('no offline sessions');
+  if (list.total === 0) remarkEmpty('no offline sessions');
   else if (list.total > rows.length) remark(`and ${list.total - rows.length} more: see --matching`);
-  warn(list);
 }
 
 /** Returns the fields of the API for the first `count` connected clients. */

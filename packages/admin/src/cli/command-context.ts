@@ -32,8 +32,9 @@ export interface CommandContext extends Terminal {
   readonly times: TimeFormats;
   /** The system user, for the audit log. */
   readonly user: LocalUser;
-  /** Prints warnings, and the nodes that did not respond. */
   readonly warn: (output: Warnings) => undefined;
+  /** Says that the nodes have nothing to list. The advice is printed only if all of them have responded. */
+  readonly remarkEmpty: (text: string, advice?: string) => unknown;
   /** Prints the message of a change, as `format` words it, and its warnings. */
   readonly report: (output: Result, format?: (message: string) => string) => undefined;
   /** Reads a time in the user's time zone, which may differ from the server's. */
@@ -49,7 +50,6 @@ export interface CommandContext extends Terminal {
 
 interface Warnings {
   readonly warnings?: readonly string[] | undefined;
-  readonly unreachableNodes?: readonly { readonly nodeId: number; readonly reason: string }[];
 }
 
 interface LocalUser {
@@ -82,20 +82,22 @@ export function commandContext(
     const caller = { name: user.who, role: 'admin', address: user.from } as const;
     return localTransport({ loaded: load(), program: app.name, caller });
   };
-  const warn: CommandContext['warn'] = ({ warnings = [], unreachableNodes = [] }) => {
+  const warn: CommandContext['warn'] = ({ warnings = [] }) => {
     for (const warning of warnings) if (!isAuditWarning(warning)) terminal.remark(`warning: ${warning}`);
-    for (const { nodeId, reason } of unreachableNodes) terminal.remark(`node ${nodeId} did not respond: ${reason}`);
   };
+  const client = new AdminClient(connect, terminal, flags.dryRun === true);
   return {
     ...terminal,
     app,
     runContext,
-    client: new AdminClient(connect, terminal, flags.dryRun === true),
+    client,
     isOutputTerminal,
     printVerbatim,
     times: isOutputTerminal ? TERMINAL_TIMES : PIPED_TIMES,
     user,
     warn,
+    remarkEmpty: (text, advice) =>
+      terminal.remark(client.isPartial ? `${text} on the nodes that responded` : advice ? `${text}; ${advice}` : text),
     report: (output, format) => terminal.result(output, format?.(output.message) ?? output.message) ?? warn(output),
     parseTime: (text) => parseTime(text, { nowMs: systemClock.wallTime(), zoneProblem: environment.zoneProblem }),
     load,

@@ -26,7 +26,7 @@ export const diagnosticCommands: readonly AdminCommand[] = [
       { typed: 'why app-9 receive garden/valve', does: 'show why app-9 does not receive these messages' },
       { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
     ],
-    run: async ({ client: clientId, does, topic, user: username }, { client, result, warn, times }) => {
+    run: async ({ client: clientId, does, topic, user: username }, { client, result, times }) => {
       const { getDiagnosis } = await import('../operations/diagnosis.js');
       const { toV1Why } = await import('../http-api/v1/clients.js');
       const diagnosis = await client.call(getDiagnosis, {
@@ -36,7 +36,6 @@ export const diagnosticCommands: readonly AdminCommand[] = [
         topic,
       });
       result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis, times));
-      warn(diagnosis);
     },
   }),
   serverCommand({
@@ -73,18 +72,17 @@ export const diagnosticCommands: readonly AdminCommand[] = [
     about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
     args: { client: { type: 'string', describe: 'only events of this client id' } },
     examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
-    run: async ({ client: clientId }, { client, result, remark, warn, times }) => {
+    run: async ({ client: clientId }, { client, result, remark, remarkEmpty, times }) => {
       const { listEvents } = await import('../operations/events.js');
       const { toV1Event } = await import('../http-api/v1/events.js');
       const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
       const { items, historyCompleteSince } = page;
       result(withV1Fields(items, items.map(toV1Event)), eventLines(items, times));
       const since = historyCompleteSince === undefined ? '' : ` since ${times.dateAndTime(historyCompleteSince)}`;
-      if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
+      if (items.length === 0) remarkEmpty(`no events${since}`, 'the nodes do not retain earlier events');
       if (clientId === 'list') remark('"list" was taken for a client id; `events` lists the events of all clients');
       for (const { nodeId, startedAt } of page.recentlyStartedNodes)
         remark(`node ${nodeId} started at ${times.timeOfDay(startedAt)}: its earlier events are not available`);
-      warn(page);
     },
   }),
 ];

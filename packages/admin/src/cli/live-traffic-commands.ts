@@ -97,22 +97,21 @@ async function subscribe(
 
 async function listTopics(
   { filter: search = '#', limit }: { filter?: string | undefined; limit: number },
-  { client, result, remark, warn }: CommandContext,
+  { client, result, remark, remarkEmpty }: CommandContext,
 ): Promise<void> {
   const { listTopics: operation } = await import('../operations/topics.js');
   const { toV1TopicRow } = await import('../http-api/v1/topics.js');
   const poll = () => client.call(operation, { search, sortBy: 'messagesPerSecond', limit });
   await poll(); // starts the counting
   await pause(systemClock, COUNT_MS);
-  const { items, unreachableNodes } = await poll();
+  const { items } = await poll();
   const lines = items.map(({ topic, subtreeMessagesPerSecond, lastPayload }) => {
     const value = lastPayload === undefined ? '' : `  ${oneLine(payloadText(lastPayload))}`;
     return `${subtreeMessagesPerSecond.toFixed(1).padStart(9)}/s  ${topic}${value}`;
   });
   result(withV1Fields(items, items.map(toV1TopicRow)), lines);
-  if (items.length === 0) remark('no messages were published during sampling, and none are retained');
+  if (items.length === 0) remarkEmpty('no messages were published during sampling, and none are retained');
   if (search === 'list') remark('only topics that contain "list" were sampled; `topics` lists all');
-  warn({ unreachableNodes });
 }
 
 const VALUE_LENGTH_MAX = 60;

@@ -48,7 +48,9 @@ export const nodeListCommands: readonly AdminCommand[] = [
 
 async function readNodes({ client }: CommandContext) {
   const { listNodes } = await import('../operations/nodes.js');
-  return await client.call(listNodes, { limit: 1000 });
+  const list = await client.call(listNodes, { limit: 1000 });
+  client.announceUnreachable(list.unreachableNodes, 'state and clients');
+  return list;
 }
 
 function stateOf({ status, message, unreachableSince, state }: NodeSummary): string {

@@ -26,13 +26,13 @@ export const queueCommands: readonly AdminCommand[] = [
     typed: 'queues list',
     about: 'show the workers, jobs and dead letters of each queue',
     examples: [{ typed: 'queues list', does: 'list the queues of the whole cluster' }],
-    run: async (_, { client, result, remark, warn }) => {
-      const { items, unreachableNodes } = await client.call((await status()).listQueues, { limit: 1_000_000 });
+    run: async (_, { client, result, remarkEmpty, warn }) => {
+      const { items } = await client.call((await status()).listQueues, { limit: 1_000_000 });
       const heads = ['QUEUE', 'FILTER', ...FIGURES.map(([name]) => name.toUpperCase())];
       const rows = items.map((one) => [one.name, one.topicFilter ?? '(deleted)', ...FIGURES.map(([, of]) => of(one))]);
       result(items, table(heads, rows));
-      if (rows.length === 0) remark("no queues; create one with: queues add NAME --filter 'jobs/#'");
-      warn({ warnings: items.flatMap(({ warnings }) => warnings), unreachableNodes });
+      if (rows.length === 0) remarkEmpty('no queues', "create one with: queues add NAME --filter 'jobs/#'");
+      warn({ warnings: items.flatMap(({ warnings }) => warnings) });
     },
   }),
   serverCommand({

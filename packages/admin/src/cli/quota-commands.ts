@@ -18,7 +18,7 @@ export const quotaCommands: readonly AdminCommand[] = [
       { typed: 'quotas list', does: 'show who is delayed or refused, or soon will be' },
       { typed: 'quotas list --matching pump-7', does: 'show what one account has used of each limit' },
     ],
-    run: async ({ quota, matching, limit }, { client, result, remark, warn }) => {
+    run: async ({ quota, matching, limit }, { client, result, remark, remarkEmpty }) => {
       const { listQuotaAccounts } = await import('../operations/quotas.js');
       const list = await client.call(listQuotaAccounts, { quota, search: matching, limit });
       const rows = list.items.flatMap((account) =>
@@ -27,11 +27,10 @@ export const quotaCommands: readonly AdminCommand[] = [
           .map((usage) => rowOf(account, usage)),
       );
       result(list.items, table(['QUOTA', 'ACCOUNT', 'NODE', 'LIMIT', 'USED', 'STATE'], rows));
-      if (list.quotas.length === 0) remark('no quotas: add a [quotas.NAME] table to the configuration');
-      else if (list.total === 0) remark(`no account is in use${matching === undefined ? '' : ' that matches'}`);
+      if (list.quotas.length === 0) remarkEmpty('no quotas', 'add a [quotas.NAME] table to the configuration');
+      else if (list.total === 0) remarkEmpty(`no account is in use${matching === undefined ? '' : ' that matches'}`);
       else if (list.total > list.items.length)
         remark(`and ${list.total - list.items.length} more: see --matching and --limit`);
-      warn(list);
     },
   }),
 ];

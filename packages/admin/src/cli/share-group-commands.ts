@@ -42,7 +42,7 @@ export const shareGroupCommands: readonly AdminCommand[] = [
         'DEAD LETTERS',
       ];
       context.result(groups, rows.length === 0 ? [] : columns([heads, ...rows]));
-      if (rows.length === 0) context.remark('no shared subscriptions');
+      if (rows.length === 0) context.remarkEmpty('no shared subscriptions');
     },
   }),
   serverCommand({
@@ -52,6 +52,8 @@ export const shareGroupCommands: readonly AdminCommand[] = [
     examples: [{ typed: 'groups show workers', does: 'find the member that holds unacknowledged messages' }],
     run: async ({ group }, context) => {
       const groups = await fetchGroups(group, context);
+      if (groups.length === 0 && context.client.isPartial)
+        throw new RuntimeError('NO_ANSWER', `it is unknown whether the share group ${JSON.stringify(group)} exists`);
       if (groups.length === 0)
         throw new RuntimeError('USAGE', `no share group ${JSON.stringify(group)} was found; groups list has the names`);
       context.result(groups, groups.flatMap((one) => ['', ...describeGroup(one)]).slice(1));
@@ -91,13 +93,11 @@ export const shareGroupCommands: readonly AdminCommand[] = [
   }),
 ];
 
-async function fetchGroups(group: string | undefined, { client, remark, warn }: CommandContext): Promise<ShareGroup[]> {
+async function fetchGroups(group: string | undefined, { client, warn }: CommandContext): Promise<ShareGroup[]> {
   const { listShareGroups } = await operations();
   const pages: ShareGroupList[] = [];
   do pages.push(await client.call(listShareGroups, { group, limit: 1000, cursor: pages.at(-1)?.nextCursor }));
   while (pages.at(-1)?.nextCursor !== undefined);
-  for (const node of new Set(pages.flatMap(({ unreachableNodes }) => unreachableNodes.map(({ nodeId }) => nodeId))))
-    remark(`node ${node} did not respond, so members and backlog may be missing`);
   const groups = pages.flatMap(({ items }) => items);
   warn({ warnings: [...new Set(groups.flatMap(({ warnings = [] }) => warnings))] });
   return groups;

@@ -12,13 +12,12 @@ export const silentCommands: readonly AdminCommand[] = [
     typed: 'silent list',
     about: 'list up to 1,000 silent topics, grouped by client',
     examples: [{ typed: 'silent', does: 'show which topics have stopped, and for how long' }],
-    run: async (_, { client, result, warn }) => {
+    run: async (_, { client, result }) => {
       const { listSilentTopics } = await import('../operations/watched-topics.js');
       const { toV1SilentTopics } = await import('../http-api/v1/silent-topics.js');
       const list = await client.call(listSilentTopics, { limit: 1000 });
       const v1 = toV1SilentTopics(list);
       result(withV1Fields(list, v1), formatSilentTopics(v1));
-      warn(list);
     },
   }),
   serverCommand({

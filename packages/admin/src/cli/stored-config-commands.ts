@@ -97,7 +97,7 @@ export const storedConfigCommands: readonly AdminCommand[] = [
     typed: 'config history',
     about: 'list the stored revisions of the configuration, and the revision of each broker',
     examples: [],
-    run: async (_, { client, result, remark, warn, times }) => {
+    run: async (_, { client, result, remark, times }) => {
       const history = await client.call((await operations()).getConfigHistory, {});
       const rows = history.items.map((one) => [
         `${one.revision}${one.revision === history.currentRevision ? ' (current)' : ''}`,
@@ -108,7 +108,6 @@ export const storedConfigCommands: readonly AdminCommand[] = [
       const revisions = rows.length === 0 ? [] : [...table(['REVISION', 'TIME', 'USER', 'CHANGED'], rows), ''];
       result(history, [...revisions, ...history.brokers.map(describeBroker)]);
       if (history.currentRevision === undefined) remark('no configuration is stored; `config apply FILE` stores one');
-      warn(history);
     },
   }),
   serverCommand({

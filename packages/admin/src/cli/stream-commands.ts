@@ -15,7 +15,7 @@ export const streamCommands: readonly AdminCommand[] = [
     typed: 'streams list',
     about: 'list the streams with their size and retention; ~ marks an estimate',
     examples: [{ typed: 'streams list', does: 'also lists a removed stream that still has messages' }],
-    run: async (_, { client, result, remark, warn }) => {
+    run: async (_, { client, result, remark }) => {
       const list = await client.call((await operations()).listStreams, { limit: 1000 });
       const rows = list.items.map((one) => [
         one.name,
@@ -29,7 +29,6 @@ export const streamCommands: readonly AdminCommand[] = [
       if (rows.length === 0) remark('no streams; add a [streams.NAME] table to the configuration, and run `reload`');
       for (const { nodeId, message } of list.pendingConfigChanges)
         remark(`warning: a change is pending on node ${nodeId}: ${message}`);
-      warn(list);
     },
   }),
   serverCommand({

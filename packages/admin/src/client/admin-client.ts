@@ -1,9 +1,9 @@
 // The client through which commands run operations. With `--url` it uses the HTTP API, and otherwise the local node.
 
 import { RuntimeError } from '@robustmq/node-runtime';
-import type { ServerStatus, Terminal } from '@robustmq/roles';
+import { isNotServing, type ServerStatus, type Terminal } from '@robustmq/roles';
 import type { z } from 'zod';
-import type { ErrorCode, ProblemDetails, Result } from '../api-schemas/v2/index.js';
+import type { ErrorCode, ProblemDetails, Result, UnreachableNode } from '../api-schemas/v2/index.js';
 import type { Reports } from '../http-api/node-reports.js';
 import { isAuditWarning } from '../operations/audit-warning.js';
 import type { Operation } from '../operations/operation.js';
@@ -32,17 +32,52 @@ export class DryRunEnded extends Error {
   }
 }
 
-/** The responses are not validated. Errors of all methods: those of Transport. */
+/** What a node holds, by the first segment of an operation's path. */
+const HELD: Readonly<Record<string, string>> = {
+  clients: 'clients and sessions',
+  configs: 'settings',
+  diagnosis: 'clients, sessions and events',
+  events: 'events',
+  'live-messages': 'messages',
+  publish: 'subscribers',
+  queues: 'workers and jobs',
+  quotas: 'accounts',
+  sessions: 'sessions',
+  'share-groups': 'group members and backlogs',
+  topics: 'topics',
+  traces: 'packets',
+};
+
+/**
+ * Names the nodes that are missing from a response before it returns that response, so that no result is printed
+ * without this line above it. The responses are not validated. Errors of all methods: those of Transport.
+ */
 export class AdminClient {
   readonly #connect: () => Promise<Transport>;
   readonly #terminal: Pick<Terminal, 'confirm' | 'remark'>;
   readonly #isDryRun: boolean;
   #connected: Promise<Transport> | undefined;
+  readonly #unreachable = new Set<number>();
 
   constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm' | 'remark'>, isDryRun: boolean) {
     this.#isDryRun = isDryRun;
     this.#connect = connect;
     this.#terminal = terminal;
+  }
+
+  /** Whether a response has lacked a node, so that an empty result proves no absence. */
+  get isPartial(): boolean {
+    return this.#unreachable.size > 0;
+  }
+
+  /** Names each node once. A standby has responded that it serves no clients, so nothing is unknown. */
+  announceUnreachable(nodes: readonly UnreachableNode[], held = 'state and data'): void {
+    for (const { nodeId, reason } of nodes) {
+      if (this.#unreachable.has(nodeId)) continue;
+      this.#unreachable.add(nodeId);
+      const effect = isNotServing(reason) ? '' : `, so its ${held} are unknown`;
+      this.#terminal.remark(`node ${nodeId} did not respond${effect}: ${reason}`);
+    }
   }
 
   /** If the operation would destroy data, a terminal shows the loss and asks first. Errors: DECLINED. */
@@ -71,24 +106,39 @@ export class AdminClient {
   /** Like call(), for a command that has obtained the confirmation itself. Errors: DryRunEnded. */
   async callConfirmed<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
     if (this.#isDryRun && operation.method !== 'GET') throw new DryRunEnded(await this.preview(operation, input));
-    const output: Pick<Result, 'warnings'> = await (await this.#transport()).run(operation, input, false);
+    const output: Pick<Result, 'warnings'> = await this.#run(operation, input, { dryRun: false });
     // Any change can have this warning, including one whose command prints no others.
     for (const warning of output.warnings?.filter(isAuditWarning) ?? []) this.#terminal.remark(`warning: ${warning}`);
     return output as Output<Of>; // the API only grows
   }
 
   async preview<Of extends Operation>(operation: Of, input: Input<Of>): Promise<z.output<Of['previewOutput']>> {
-    const preview = await (await this.#transport()).run(operation, input, true);
+    const preview = await this.#run(operation, input, { dryRun: true });
     return preview as z.output<Of['previewOutput']>; // the API only grows
   }
 
   /** Reports need neither the metadata nor the cluster's secret, and servers of earlier versions have them too. */
   async report<Name extends 'brokers' | 'clients'>(name: Name, matching = ''): Promise<Reports[Name]> {
-    return (await (await this.#transport()).report(name, matching)) as Reports[Name]; // a report only grows
+    const report = (await (await this.#transport()).report(name, matching)) as Reports[Name]; // a report only grows
+    const nodes = report.missing.map(({ node, reason }) => ({ nodeId: node, reason }));
+    this.announceUnreachable(nodes, name === 'clients' ? 'clients' : 'clients, sessions and bridges');
+    return report;
   }
 
   async status(): Promise<ServerStatus> {
     return (await this.#transport()).status();
+  }
+
+  async #run(operation: Operation, input: unknown, { dryRun }: { readonly dryRun: boolean }): Promise<object> {
+    const output: { readonly unreachableNodes?: UnreachableNode[] } = await (await this.#transport()).run(
+      operation,
+      input,
+      dryRun,
+    );
+    // The list of nodes is also polled in order to see a node go, and has an item for each unreachable one.
+    if (operation.path !== '/nodes')
+      this.announceUnreachable(output.unreachableNodes ?? [], HELD[operation.path.split('/')[1] ?? '']);
+    return output;
   }
 
   #transport(): Promise<Transport> {

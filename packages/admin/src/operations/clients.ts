@@ -226,7 +226,7 @@ async function endClient(id: string, what: 'connection' | 'session', context: Co
 
 export type FoundClient = NonNullable<QueryResult<'client'>['client']>;
 
-interface ClientLookup {
+export interface ClientLookup {
   readonly client?: FoundClient;
   readonly node?: number;
   readonly missing: readonly MissingNode[];
@@ -254,21 +254,31 @@ export async function requireClient(context: Context<'cluster'>, id: string) {
 export async function assertNoSession(
   id: string,
   mayBeOn: readonly MissingNode[],
-  { meta, clock }: Context<'metadata'>,
+  context: Context<'metadata'>,
 ): Promise<void> {
-  const unknown = (why: string) =>
-    new OperationError(
-      'NODE_UNAVAILABLE',
-      `No responding node has the session of ${JSON.stringify(shortText(id))}.${why}`,
-      { retryAfterSeconds: 2 },
-    );
-  if (mayBeOn.length > 0) throw unknown(describeMissing(mayBeOn));
+  const doubt = await whySessionMayExist(id, mayBeOn, context);
+  if (doubt !== undefined) throw new OperationError('NODE_UNAVAILABLE', doubt, { retryAfterSeconds: 2 });
+}
+
+/** For a session that no responding node has. Returns undefined only if the brokers and the metadata all deny it. */
+export async function whySessionMayExist(
+  id: string,
+  mayBeOn: readonly MissingNode[],
+  { meta, clock }: Context<'metadata'>,
+): Promise<string | undefined> {
+  const name = JSON.stringify(shortText(id));
+  const unknown = `It is unknown whether ${name} has a session.`;
+  if (mayBeOn.length > 0) return unknown + describeMissing(mayBeOn);
   // A node that has stopped is not queried, and its sessions take a while to reach another one.
   const limit = limitedSignal({ afterMs: RECORD_MS_MAX, clock });
-  const read = async () => (await meta()).get(sessionsPrefix() + id, { signal: limit.signal });
-  const record = await read().catch(() => undefined);
-  limit.end();
-  if (record !== undefined) throw unknown(' It is stored, but no node has taken it over yet.');
+  try {
+    const record = await (await meta()).get(sessionsPrefix() + id, { signal: limit.signal });
+    return record && `The session of ${name} is stored, but no node has taken it over yet.`;
+  } catch {
+    return `${unknown} No broker has it, and the metadata service did not respond.`;
+  } finally {
+    limit.end();
+  }
 }
 
 async function assertFound(id: string, { client, node, missing, mayBeOn }: ClientLookup, context: Context<'metadata'>) {

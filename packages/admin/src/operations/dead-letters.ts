@@ -9,7 +9,7 @@ import { describeMissing, plural } from '../peer-queries/status-descriptions.js'
 import { defineOperation, hasRole } from './operation.js';
 import { invalidField, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor } from './paging.js';
-import { findCoordinator, queueName } from './share-groups.js';
+import { askForCoordinator, queueName } from './share-groups.js';
 import { toMessage } from './topics.js';
 
 /** After a failover, the first request waits for the index. */
@@ -155,7 +155,8 @@ async function ask<Name extends 'retrying jobs' | 'dead letters' | 'dead letter'
   name: Name,
   input: Input<Name>,
 ): Promise<NonNullable<QueryResult<Name>['result']>> {
-  const coordinator = await findCoordinator(cluster);
+  const { coordinator, mayBeOn } = await askForCoordinator(cluster);
+  if (mayBeOn.length > 0) throw unavailable(`The state of the queue's jobs is unknown.${describeMissing(mayBeOn)}`);
   if (coordinator === undefined)
     throw unavailable('No node serves dead letters.', 'Try again when the start, failover or upgrade is complete.');
   const timeoutMs = name === 'change dead letters' ? TIMEOUT_MS.change : TIMEOUT_MS.read;

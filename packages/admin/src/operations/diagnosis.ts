@@ -3,19 +3,28 @@
 // text.
 
 import { allowRuleFor } from '@robustmq/mqtt-broker/access';
+import type { MissingNode } from '@robustmq/roles';
 import { pause } from '@robustmq/stdx/pause';
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import * as z from 'zod';
 import { toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { type BrokerEvent, Diagnosis, type DiagnosisCheck, type Recommendation } from '../api-schemas/v2/index.js';
-import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { type PeerQueryFanOut, unsearchedNodes, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
-import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from '../peer-queries/status-descriptions.js';
-import { type FoundClient, findClient } from './clients.js';
+import {
+  DROP_ADVICE,
+  describeMissing,
+  int,
+  OUTCOMES,
+  plural,
+  sentence,
+  withProgramName,
+} from '../peer-queries/status-descriptions.js';
+import { type ClientLookup, type FoundClient, findClient, whySessionMayExist } from './clients.js';
 import { findDiscards } from './data-losses.js';
 import { findEvents } from './events.js';
 import { type Context, defineOperation } from './operation.js';
-import { invalidField, unavailable } from './operation-error.js';
+import { invalidField, noBrokerAnswered } from './operation-error.js';
 import { adviceForCause, explainLimit } from './refusal-advice.js';
 
 const HOUR_MS = 3_600_000;
@@ -37,6 +46,17 @@ type Verdict = Pick<Diagnosis, 'message' | 'checks'> & { readonly recommendation
 
 const passed = (name: string, message: string): DiagnosisCheck => ({ result: 'passed', name, message });
 const failed = (name: string, message: string): DiagnosisCheck => ({ result: 'failed', name, message });
+const pending = (name: string, message: string): DiagnosisCheck => ({ result: 'pending', name, message });
+
+/** The verdict if a node or the metadata did not respond, and so absence is not proven. */
+const inconclusive = (message: string, checks: DiagnosisCheck[] = []): Verdict => ({
+  message,
+  checks,
+  recommendations: [{ message: 'Check the nodes, and then try again.', command: 'robust-server nodes list' }],
+});
+
+const unknownWhether = (question: string, missing: readonly MissingNode[]): string =>
+  `It is unknown whether ${question}.${describeMissing(missing)}`;
 
 const RESULTS = { delivered: 'passed', queued: 'pending', dropped: 'failed' } as const;
 
@@ -64,16 +84,15 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   const { program, cluster, clock } = context;
   if (action !== 'connect' && !topic) throw invalidField('topic', 'the topic is required');
   if (action !== 'receive' && !client) throw invalidField('clientId', 'the client is required');
-  const found = client === undefined ? { client: undefined, missing: [] } : await findClient(cluster, client);
+  const found: ClientLookup = client === undefined ? { missing: [], mayBeOn: [] } : await findClient(cluster, client);
   const needsUser = (action === 'publish' || action === 'subscribe') && !found.client && query.username === undefined;
   const [last] = needsUser ? (await findEvents(cluster, { client, kind: 'connected', limit: 1 })).items : [];
   const request = { client, user: query.username ?? found.client?.user ?? last?.username, topic: topic ?? '' };
-  const assumptions = needsUser ? assumedUser(last) : [];
   const verdict = await {
-    connect: () => explainNoConnection(request, found.client, cluster),
+    connect: () => explainNoConnection(request, found, cluster),
     publish: () => explainRejection(request, 'publish', cluster),
     subscribe: () => explainRejection(request, 'subscribe', cluster),
-    receive: () => explainNoMessages(request, found.client, context),
+    receive: () => explainNoMessages(request, found, context),
   }[action]();
   const offline = await cluster.offlineBrokers();
   const recent = { limit: EVENTS_MAX, sinceMs: clock.wallTime() - HOUR_MS, client: client || undefined };
@@ -87,9 +106,13 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   const unreachable = [...toUnreachableNodes(found.missing), ...unanswered];
   const limited = action === 'publish' ? withLimit(verdict, ofClient?.items ?? []) : verdict;
   const { message, checks, recommendations = [] } = withPluginRefusal(limited, query, ofTopic?.items ?? []);
+  // The permissions of a client depend on the user and the login of its session.
+  const lacksSession =
+    needsUser || (action !== 'connect' && !found.client && checks.some(({ name }) => name === 'Login'));
+  const doubt = lacksSession ? await whySessionMayExist(client ?? '', found.mayBeOn, context) : undefined;
   return {
-    message,
-    checks: [...checks, ...assumptions],
+    message: doubt === undefined ? message : `${doubt} Without its session: ${message}`,
+    checks: [...checks, ...(needsUser ? assumedUser(last) : [])],
     recommendations: recommendations.map((one) => withProgramName(program, one)),
     recentEvents: events.sort((a, b) => b.lastOccurredAt.localeCompare(a.lastOccurredAt)).slice(0, EVENTS_MAX),
     discards: action === 'receive' ? await findDiscards(request, context) : undefined,
@@ -100,7 +123,7 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
 
 /** A client without a session has no user, although rules may depend on it. */
 function assumedUser(lastConnection: BrokerEvent | undefined): DiagnosisCheck[] {
-  if (lastConnection === undefined) return [{ result: 'pending', name: 'User', message: UNKNOWN_USER }];
+  if (lastConnection === undefined) return [pending('User', UNKNOWN_USER)];
   const { username } = lastConnection;
   return username === undefined ? [] : [passed('User', `Its last connection had the user ${username}.`)];
 }
@@ -125,10 +148,10 @@ const PLUGIN_ADVICE: Recommendation = {
 const LOGIN_ADVICE: Recommendation = {
   message: 'Correct the rules that the token issuer or the HTTP authenticator supplies, and reconnect the client.',
 };
-const UNKNOWN_LOGIN = 'The client has no session, so the rules and claims of its login were not considered.';
+const UNKNOWN_LOGIN = 'No session was found, so the rules and claims of its login were not considered.';
 
 const UNKNOWN_USER =
-  'The client has no session and no recent connection, so it was checked as anonymous. If it logs in, specify its user.';
+  'No session or recent connection was found, so the client was checked as anonymous. If it logs in, specify its user.';
 
 const isByPlugin = (reason = ''): boolean => /(^|: )plug-in /.test(reason);
 
@@ -165,15 +188,15 @@ async function diagnoseClient(
   action: 'publish' | 'subscribe' | undefined,
   cluster: PeerQueryFanOut,
 ) {
-  const { answers } = await cluster.query('judge', { client, topic, user: user || undefined, action });
+  const { answers, missing } = await cluster.query('judge', { client, topic, user: user || undefined, action });
   const judged = answers.find(({ login }) => login === 'known') ?? answers[0];
-  if (judged === undefined) throw unavailable('No node is serving clients.');
+  if (judged === undefined) throw noBrokerAnswered(missing);
   return judged;
 }
 
 async function explainNoConnection(
   request: DiagnosisRequest,
-  found: FoundClient | undefined,
+  { client: found, mayBeOn }: ClientLookup,
   cluster: PeerQueryFanOut,
 ): Promise<Verdict> {
   const { client = '' } = request;
@@ -185,7 +208,7 @@ async function explainNoConnection(
       recommendations: [banAdvice(ban, request)],
     };
   const checks = [passed('Bans', 'No ban applies.')];
-  const { items } = await findEvents(cluster, { client, limit: EVENTS_MAX });
+  const { items, unreachableNodes } = await findEvents(cluster, { client, limit: EVENTS_MAX });
   const refused = items.find(
     ({ type, topic }) => (type === 'refused' && topic === undefined) || type.startsWith('disconnected'),
   );
@@ -202,6 +225,17 @@ async function explainNoConnection(
     };
   }
   if (isConnected) return { message: `${client} is connected.`, checks };
+  const withoutEvents = withoutStandbys(unreachableNodes.map(({ nodeId: node, reason }) => ({ node, reason })));
+  const unanswered = mayBeOn.length > 0 ? mayBeOn : withoutEvents;
+  if (unanswered.length > 0) {
+    const message = unknownWhether(`${client} is connected or has tried to connect`, unanswered);
+    if (refused?.type !== 'refused') return inconclusive(message, checks);
+    return {
+      message: `${message} Another node has refused it: ${refused.details}.`,
+      checks: [...checks, failed('Login', refused.message)],
+      recommendations: [refusalAdvice(refused, request)],
+    };
+  }
   if (refused !== undefined && refused.type !== 'refused') {
     const how = refused.type === 'disconnected' ? 'disconnected' : 'was disconnected by the broker';
     return {
@@ -281,7 +315,7 @@ function permissionChecks(
   const needsSource = authorization.decision !== 'allow' || authorization.login !== undefined;
   const source = needsSource && authorization.source !== undefined ? ` Decided by ${authorization.source}.` : '';
   checks.push({ result, name: 'Access rules', message: message.charAt(0).toUpperCase() + message.slice(1) + source });
-  if (authorization.login === 'unknown') checks.push({ result: 'pending', name: 'Login', message: UNKNOWN_LOGIN });
+  if (authorization.login === 'unknown') checks.push(pending('Login', UNKNOWN_LOGIN));
   return checks;
 }
 
@@ -321,15 +355,26 @@ function permissionAdvice(
 
 async function explainNoMessages(
   request: DiagnosisRequest,
-  found: FoundClient | undefined,
-  { cluster, clock }: Pick<Context<'cluster'>, 'cluster' | 'clock'>,
+  lookup: ClientLookup,
+  context: Context<'cluster'>,
   poll: 'first' | 'second' = 'first',
 ): Promise<Verdict> {
   const { client, topic } = request;
-  const { bytes: published, countedMs } = await lastMessage(topic, cluster);
+  const { cluster, clock } = context;
+  const { client: found } = lookup;
+  const doubt = client === undefined || found ? undefined : await whySessionMayExist(client, lookup.mayBeOn, context);
+  if (doubt !== undefined) return inconclusive(doubt, [pending('Session', 'No responding node has it.')]);
+  const { bytes: published, countedMs, uncounted } = await lastMessage(topic, cluster);
   const receiving = await cluster.query('receivers', { topic, qos: 1, bytes: published ?? 0, publisher: '' });
   const receivers = receiving.answers.flatMap((response) => response.receivers);
-  if (client === undefined) return explainSubscribers(topic, receivers, cluster);
+  const unanswered = unsearchedNodes(receiving);
+  if (client === undefined) {
+    if (unanswered.length === 0) return explainSubscribers(topic, receivers, cluster);
+    if (receivers.length === 0) return inconclusive(unknownWhether(`a client is subscribed to ${topic}`, unanswered));
+    const verdict = await explainSubscribers(topic, receivers, cluster);
+    const more = unknownWhether('more clients are subscribed', unanswered);
+    return { ...verdict, message: `${more} On the other nodes: ${verdict.message}` };
+  }
   if (found === undefined)
     return {
       message: `${client} is not connected and has no session, so no messages are queued for it.`,
@@ -346,6 +391,9 @@ async function explainNoMessages(
   const own =
     receivers.find((one) => one.client === client && one.group === undefined) ??
     receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
+  // The session's node may have missed only this query. A share group may be reported by another node.
+  if (own === undefined && unanswered.some(({ node }) => node === lookup.node || shared.length > 0))
+    return inconclusive(unknownWhether(`${client} receives ${topic}`, unanswered));
   if (own === undefined)
     return (await explainClosedQueue(request, receivers, cluster)) ?? explainNoSubscription(request, found, cluster);
   const { fate, group } = own;
@@ -372,12 +420,16 @@ async function explainNoMessages(
     };
   const advice = identifierAdvice([own]);
   if (fate === 'got' && published === undefined) {
+    if (uncounted.length > 0) {
+      const message = unknownWhether(`messages are published to ${topic}`, uncounted);
+      return inconclusive(`${message} ${client} would receive them.`, checks);
+    }
     if (countedMs >= COUNT_MS || poll === 'second') {
       const verdict = await explainNoPublisher(request, checks, cluster);
       return { ...verdict, recommendations: [...(verdict.recommendations ?? []), ...advice] };
     }
     await pause(clock, COUNT_MS - countedMs);
-    return explainNoMessages(request, found, { cluster, clock }, 'second');
+    return explainNoMessages(request, lookup, context, 'second');
   }
   return {
     message: {
@@ -401,14 +453,15 @@ function identifierAdvice(receivers: QueryResult<'receivers'>['receivers']): Rec
 
 /**
  * Returns the size of the topic's last message, if any, so that it can be compared with the client's maximum packet
- * size. Also returns how long all nodes have been counting messages.
+ * size. Also returns how long all nodes have been counting messages, and the nodes that did not respond.
  */
 async function lastMessage(topic: string, cluster: PeerQueryFanOut) {
-  const { answers } = await cluster.query('topic', { name: topic });
+  const { answers, missing } = await cluster.query('topic', { name: topic });
   const messages = answers.flatMap(({ last, retained }) => last ?? retained ?? []);
   return {
     bytes: messages.length === 0 ? undefined : Math.max(...messages.map(({ payload }) => payload.bytes)),
     countedMs: Math.min(...answers.map((response) => response.countedMs)),
+    uncounted: unsearchedNodes({ answers, missing }),
   };
 }
 

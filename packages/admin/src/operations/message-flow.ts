@@ -84,7 +84,7 @@ async function currentFlow(
     },
     publishEdges: edges(shownPublished, left.shown),
     deliveryEdges: edges(received, right.shown),
-    unreachableNodes: toUnreachableNodes(publishing.missing),
+    unreachableNodes: toUnreachableNodes([...publishing.missing, ...receiving.missing]),
   };
 }
 

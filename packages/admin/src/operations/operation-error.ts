@@ -1,10 +1,12 @@
 // The error of an operation or of an HTTP request.
 
+import { isNotServing, type MissingNode } from '@robustmq/roles';
 import { CodedError, errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
 import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { z } from 'zod';
 import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
+import { describeMissing } from '../peer-queries/status-descriptions.js';
 
 interface Details {
   /** One sentence of advice. */
@@ -73,6 +75,12 @@ export const asInvalidField =
 export const unavailable = (detail: string, hint?: string): OperationError =>
   new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, hint });
 
+/** The error if no broker has answered a query. A node that did not respond may still be serving its clients. */
+export const noBrokerAnswered = (missing: readonly MissingNode[]): OperationError =>
+  unavailable(
+    `${missing.every(({ reason }) => isNotServing(reason)) ? 'No node is serving clients.' : 'It is unknown whether a node is serving clients.'}${describeMissing(missing)}`,
+  );
+
 export const notFound = (detail: string, hint?: string) => new OperationError('NOT_FOUND', detail, { hint });
 
 /** Refuses a request that would cause an outage or lose data. */
@@ -89,8 +97,8 @@ export function requireItem<Item>(
 ): Item {
   if (item !== undefined) return item;
   if (unreachableNodes.length === 0) throw notFound(`There is no ${shortText(description)}.`);
-  const nodes = unreachableNodes.map(({ nodeId }) => `node ${nodeId}`).join(', ');
-  throw unavailable(`No responding node has the ${shortText(description)}; no response from ${nodes}.`);
+  const missing = unreachableNodes.map(({ nodeId: node, reason }) => ({ node, reason }));
+  throw unavailable(`It is unknown whether the ${shortText(description)} exists.${describeMissing(missing)}`);
 }
 
 const FIELDS_NAMED_MAX = 20;

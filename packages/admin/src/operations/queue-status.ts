@@ -7,11 +7,11 @@ import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { mergeSteps, SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
 import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
-import { notFound } from './operation-error.js';
+import { notFound, requireItem } from './operation-error.js';
 import { historyRange, SPAN_OF_RANGE } from './overview.js';
 import { pageOf } from './paging.js';
 import { discardWarning } from './queues.js';
-import { findCoordinator, findGroups, queueName } from './share-groups.js';
+import { askForCoordinator, findGroups, queueName } from './share-groups.js';
 
 export const listQueues = defineOperation({
   summary: 'Lists the queues, with their jobs, workers and dead letters',
@@ -31,8 +31,17 @@ export const getQueue = itemOperation(listQueues, {
   noun: 'queue',
   input: z.strictObject({ name: queueName }),
   output: Queue,
-  find: async ({ name }, { cluster }) => (await findQueues(name, cluster)).queues[0],
+  find: ({ name }, { cluster }) => findQueue(name, cluster),
 });
+
+/** Every broker knows the active queues, but only the coordinator knows the deleted ones. Errors: UNAVAILABLE. */
+async function findQueue(name: string, cluster: PeerQueryFanOut): Promise<Queue | undefined> {
+  const { queues, missing, isCoordinatorMissing } = await findQueues(name, cluster);
+  const [queue] = queues;
+  if (queue === undefined && !isCoordinatorMissing) return undefined;
+  const unreachableNodes = toUnreachableNodes(missing);
+  return { ...requireItem(queue, `queue ${name}`, unreachableNodes), ...(missing.length > 0 && { unreachableNodes }) };
+}
 
 export const getQueueHistory = defineOperation({
   summary: 'Returns the past backlog of a queue',
@@ -52,7 +61,7 @@ export const getQueueHistory = defineOperation({
         const atMs = step.atMs + wholeSteps(clock.wallTime() - nowMs, span); // corrects that node's clock skew
         byTime.set(atMs, mergeSteps(byTime.get(atMs), { ...step, atMs }));
       }
-    if (byTime.size === 0 && (await findQueues(name, cluster)).queues.length === 0)
+    if (byTime.size === 0 && (await findQueue(name, cluster)) === undefined)
       throw notFound(`There is no queue ${JSON.stringify(name)}.`);
     return {
       intervalSeconds: SPANS[span].everyMs / 1000,
@@ -66,7 +75,8 @@ export const getQueueHistory = defineOperation({
 
 async function findQueues(name: string | undefined, cluster: PeerQueryFanOut) {
   const { groups, missing } = await findGroups({ group: name, onlyQueues: true }, cluster);
-  const counts = (await findCoordinator(cluster))?.deadLetters; // afterwards, because the first query updates them
+  const { coordinator, mayBeOn } = await askForCoordinator(cluster); // afterwards, as the first query updates the counts
+  const counts = coordinator?.deadLetters;
   const queues = new Map<string, Queue>();
   for (const [queue, deadLetters] of counts ?? [])
     if ((name ?? queue) === queue) queues.set(queue, { name: queue, ...DELETED, deadLetters });
@@ -80,7 +90,7 @@ async function findQueues(name: string | undefined, cluster: PeerQueryFanOut) {
       const queue = queues.get(group);
       if (queue !== undefined) queue.warnings = [...new Set([...queue.warnings, ...warnings])];
     }
-  return { queues: [...queues.values()], missing };
+  return { queues: [...queues.values()], missing: [...missing, ...mayBeOn], isCoordinatorMissing: mayBeOn.length > 0 };
 }
 
 const DELETED: Omit<Queue, 'name'> = {

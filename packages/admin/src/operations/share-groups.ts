@@ -7,7 +7,7 @@ import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-quer
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
-import { notFound, unavailable } from './operation-error.js';
+import { noBrokerAnswered, notFound, unavailable } from './operation-error.js';
 import { decodeCursor, pageOf } from './paging.js';
 
 const RESEND_MS_MAX = 30_000;
@@ -37,7 +37,7 @@ const combine = (one: ShareGroup, other: ShareGroup): ShareGroup => ({
 export async function findGroups(query: Input<'share group status'>, cluster: PeerQueryFanOut) {
   const { answers, missing } = await cluster.query('share group status', query);
   const [first] = answers;
-  if (first === undefined) throw unavailable(`No node is serving clients.${describeMissing(missing)}`);
+  if (first === undefined) throw noBrokerAnswered(missing);
   const groups = new Map<string, ShareGroup>();
   for (const part of answers.flatMap((answer) => answer.groups)) {
     const known = groups.get(part.subscription);
@@ -58,8 +58,15 @@ function markedIfUnreported(group: ShareGroup): ShareGroup {
 
 /** Returns the node that dispatches the queues. There is none during a failover, or while a node runs release 0.5. */
 export async function findCoordinator(cluster: PeerQueryFanOut) {
-  const answer = (await cluster.query('dead letter counts', {})).answers.find(({ counts }) => counts !== undefined);
-  return answer && { node: answer.node, deadLetters: new Map(answer.counts) };
+  return (await askForCoordinator(cluster)).coordinator;
+}
+
+/** Like findCoordinator(). `mayBeOn` has the nodes that did not respond, if one of them may be the coordinator. */
+export async function askForCoordinator(cluster: PeerQueryFanOut) {
+  const { answers, missing } = await cluster.query('dead letter counts', {});
+  const answer = answers.find(({ counts }) => counts !== undefined);
+  const coordinator = answer && { node: answer.node, deadLetters: new Map(answer.counts) };
+  return { coordinator, mayBeOn: answer ? [] : withoutStandbys(missing) };
 }
 
 export const listShareGroups = defineOperation({

@@ -19,12 +19,12 @@ import {
   StreamMessageList,
 } from '../api-schemas/v2/index.js';
 import type { PeerMessage } from '../peer-queries/inspection-query-schemas.js';
-import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { type PeerQueryFanOut, unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { assertNoSession } from './clients.js';
 import { defineOperation } from './operation.js';
-import { invalidField, notFound, OperationError, unavailable } from './operation-error.js';
+import { invalidField, noBrokerAnswered, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor, pageOf } from './paging.js';
 import { toMessage } from './topics.js';
 
@@ -68,7 +68,7 @@ const listQueuedMessages = defineOperation({
     const { answers, missing } = await context.cluster.query('queued messages', query);
     const { node, page } = answers.find((answer) => answer.page !== undefined) ?? {};
     if (node === undefined || page === undefined) {
-      await assertNoSession(id, missing, context);
+      await assertNoSession(id, unsearchedNodes({ answers, missing }), context);
       throw new OperationError('CLIENT_NOT_FOUND', `${JSON.stringify(shortText(id))} has no session.`);
     }
     const inflight = plural(page.unlistedInflight, 'in-flight message is', 'in-flight messages are');
@@ -92,7 +92,7 @@ async function askOneBroker<Name extends 'streams' | 'stream messages'>(
 ) {
   const status = await cluster.query('stream status', {});
   const node = status.answers.find(({ isServing }) => isServing)?.node;
-  if (node === undefined) throw unavailable(`No node is serving clients.${describeMissing(status.missing)}`);
+  if (node === undefined) throw noBrokerAnswered(status.missing);
   const { answers, missing } = await cluster.query(name, input, node);
   const answer: QueryResult<Name> | undefined = answers[0];
   if (answer === undefined) throw unavailable(`The streams could not be read.${describeMissing(missing)}`);

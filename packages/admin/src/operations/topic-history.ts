@@ -2,7 +2,7 @@
 
 import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
 import * as z from 'zod';
-import { timeInput, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { TopicHistory } from '../api-schemas/v2/index.js';
 import { numberIn } from '../peer-queries/extract-payload-number.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
@@ -91,7 +91,7 @@ async function fromMemory(
   { topic, field, sinceMs }: HistoryRequest,
   nowMs: number,
 ): Promise<TopicHistory & { readonly recordedMs: number }> {
-  const { answers } = await cluster.query('numbers', { topic, field: [...field] });
+  const { answers, missing } = await cluster.query('numbers', { topic, field: [...field] });
   const found: TimeSeriesStep[] = [];
   let startedMs = 0;
   let isSampled = false;
@@ -111,7 +111,12 @@ async function fromMemory(
     const index = Math.min(POINTS_MAX - 1, Math.floor((step.atMs - firstMs) / stepMs));
     steps.set(index, mergeSteps(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
   }
-  return { ...historyOf(steps), recordedMs: startedMs, sampled: isSampled };
+  return {
+    ...historyOf(steps),
+    recordedMs: startedMs,
+    sampled: isSampled,
+    ...(missing.length > 0 && { unreachableNodes: toUnreachableNodes(missing) }),
+  };
 }
 
 function historyOf(steps: ReadonlyMap<number, TimeSeriesStep>): Pick<TopicHistory, 'points' | 'messageCount'> {

@@ -7,7 +7,7 @@ import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../ap
 import { type PeerQueryFanOut, unsearchedNodes, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import { describeMissing } from '../peer-queries/status-descriptions.js';
 import { Download, defineOperation } from './operation.js';
-import { conflict, notFound, OperationError, requireItem, unavailable } from './operation-error.js';
+import { conflict, noBrokerAnswered, notFound, OperationError, requireItem } from './operation-error.js';
 import { decodePositions, encodePositions, pageOf } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
 import { TRACE_DIRECTIONS } from './peer-names.js';
@@ -91,8 +91,14 @@ export const startTrace = defineOperation({
       throw conflict(`The trace ${name} exists.`, 'Delete it, or choose another name.');
     const id = name ?? randomBytes(6).toString('hex');
     const forMs = durationSeconds * 1000;
-    const { answers } = await cluster.query('begin trace', { id, of: type, value, payloads: includePayloads, forMs });
-    if (answers.length === 0) throw unavailable('No node is serving clients.');
+    const { answers, missing } = await cluster.query('begin trace', {
+      id,
+      of: type,
+      value,
+      payloads: includePayloads,
+      forMs,
+    });
+    if (answers.length === 0) throw noBrokerAnswered(missing);
     if (answers.some(({ state }) => state === 'full')) {
       await cluster.query('end trace', { id });
       throw new OperationError('TOO_MANY_REQUESTS', 'The maximum number of traces is running.', {

@@ -4,13 +4,13 @@ import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
 import { PAGE, topicFilter, topicName, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
-import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { checkCount, expectedCount } from './expected-count.js';
 import { defineOperation } from './operation.js';
-import { notFound, OperationError, requireItem, unavailable } from './operation-error.js';
+import { noBrokerAnswered, notFound, OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodeCursor, firstPage, pageOf } from './paging.js';
 
 const AFTERWARDS =
@@ -27,14 +27,16 @@ export const listSilentTopics = defineOperation({
   run: async (input, { cluster }) => {
     const { answers, missing } = await cluster.query('silent topics', { limit: LISTED_TOPICS_MAX });
     const report = leadingReport(answers);
-    if (report === undefined) throw unavailable('No node is serving clients.');
+    if (report === undefined) throw noBrokerAnswered(missing);
     const off = answers.filter(({ state }) => state === 'off' && report.state !== 'off');
     const offline = (await cluster.offlineBrokers())
       .filter(({ node }) => ![...answers, ...missing].some((one) => one.node === node))
       .map(({ node, since }) => ({ node, reason: `it has been offline since ${since}` }));
     const { items, nextCursor } = pageOf([...report.items.entries()], input, ([index]) => index);
+    const unanswered = report.silent === 0 && report.state !== 'off' ? withoutStandbys(missing) : [];
+    const nodes = unanswered.map(({ node }) => `node ${node}`).join(' and ');
     return {
-      message: report.say,
+      message: nodes === '' ? report.say : `It is unknown whether a topic is silent: ${nodes} did not respond`,
       state: report.state,
       silentWatchedTopicCount: report.silent,
       items: items.map(([, { clientId, topicCount, topics }]) => ({

@@ -103,9 +103,11 @@ export class ClusterNodes {
     return this.#recentEntries().some((known) => known.node.nodeId === node && known.leftMs === undefined);
   }
 
-  /** Returns the nodes that are registered, or were until recently. Never rejects. */
+  /** Returns the nodes that are registered, or were until recently. Errors: MetaError, only in a command. */
   async list(): Promise<readonly KnownNode[]> {
-    await this.#table?.refresh({ only: 'registration' });
+    // A command has no earlier rows to fall back on, and an empty table would pass for a cluster without nodes.
+    if (this.local === undefined && this.#table?.isLoaded === false) await this.#table.read('registration');
+    else await this.#table?.refresh({ only: 'registration' });
     return this.#recentEntries().map(({ node }) => node);
   }
 

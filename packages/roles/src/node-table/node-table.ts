@@ -89,7 +89,7 @@ export class NodeTable {
   }
 
   /** Like refresh(), for a decision that must not rest on outdated keys. Errors: MetaError. */
-  async read(only: Name, signal: AbortSignal): Promise<readonly NodeRow[]> {
+  async read(only: Name, signal: AbortSignal = new AbortController().signal): Promise<readonly NodeRow[]> {
     await this.#read(only, signal);
     return this.#rows;
   }

@@ -26,6 +26,7 @@ export const Queue = z.object({
   connectedWorkerCount: z.number(),
   workers: group.members,
   warnings: z.array(z.string()).describe('Likely mistakes, such as a queue that any reader can consume.'),
+  unreachableNodes: unreachableNodes.optional(),
 });
 export type Queue = z.infer<typeof Queue>;
 

@@ -73,6 +73,7 @@ export const TopicHistory = z.object({
     .describe('Present if no stream stores the topic. The nodes have recorded the value in memory since this time.'),
   sampled: z.boolean().describe('The rate was too high to record every message, so peaks may be missing.'),
   truncatedAt: timestamp.optional().describe('The response reached its message limit and ends at this time.'),
+  unreachableNodes: unreachableNodes.optional(),
 });
 export type TopicHistory = z.infer<typeof TopicHistory>;
 
