@@ -21,7 +21,7 @@ import {
   startMetaRole,
   startRegistration,
 } from '@robustmq/roles';
-import { eventually } from '@robustmq/stdx/internal/waits';
+import { eventually, until } from '@robustmq/stdx/internal/waits';
 import { httpRequest } from '../src/api-schemas/v2/index.js';
 import { nameOf } from '../src/cli-parser/help-sections.js';
 import { answerQueries, startHttp } from '../src/http-api/http-server.js';
@@ -41,6 +41,7 @@ const READ_CLIENTS = [
   'events held-offline',
   'groups list',
   'groups show held-group',
+  'groups show other',
   'nodes list',
   'nodes show 2',
   'queues list',
@@ -193,7 +194,12 @@ async function getAll(): Promise<Map<string, { status: number; body: string }>> 
       Reflect.get(ids, field) ?? (operation.path.startsWith('/streams') ? 'orders' : 'jobs'),
     ]);
     const { url } = httpRequest(operation, { ...Object.fromEntries(inPath), ...INPUTS[name] });
-    const response = await fetch(`http://${first.addresses.get('http')}${url}`, { headers: { authorization } });
+    const get = () => fetch(`http://${first.addresses.get('http')}${url}`, { headers: { authorization } });
+    let response = await get();
+    await until(async () => {
+      if (response.status === 429) response = await get(); // the rate limit of the API
+      return response.status !== 429;
+    });
     return [name, { status: response.status, body: await response.text() }] as const;
   });
   return new Map(await Promise.all(responses));
@@ -243,7 +249,7 @@ it('no command reports as absent what an unresponsive node holds', async () => {
       line,
       first: expect.stringMatching(NAMES_NODE_2),
       claims: [],
-      failed: /^(clients|groups) show/.test(line), // a partial result is no error, but an unknown item is
+      failed: /^clients show|^groups show other/.test(line), // a partial result is no error, but an unknown item is
     });
   }
   for (const [line, { lines, stdout, failed }] of await runAll(READ_SHARED)) {
