@@ -3,6 +3,7 @@
 // text.
 
 import { allowRuleFor } from '@robustmq/mqtt-broker/access';
+import { originOfRefusal } from '@robustmq/mqtt-broker/internal';
 import type { MissingNode } from '@robustmq/roles';
 import { pause } from '@robustmq/stdx/pause';
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
@@ -153,8 +154,6 @@ const UNKNOWN_LOGIN = 'No session was found, so the rules and claims of its logi
 const UNKNOWN_USER =
   'No session or recent connection was found, so the client was checked as anonymous. If it logs in, specify its user.';
 
-const isByPlugin = (reason = ''): boolean => /(^|: )plug-in /.test(reason);
-
 /**
  * Corrects the verdict if a plug-in has refused the request in the last hour. A dry run does not call plug-ins, because
  * they may have side effects, and may decide by the payload.
@@ -168,7 +167,10 @@ function withPluginRefusal(
   if (action === 'connect' || client === undefined || failures.some((name) => name !== 'Subscriptions')) return verdict;
   const isSubscribe = action === 'subscribe' || (action === 'receive' && failures.length > 0);
   const handler = isSubscribe ? 'authorizeSubscribe' : action === 'receive' ? 'authorizeForward' : 'authorizePublish';
-  const event = events.find(({ details }) => isByPlugin(details) && details?.includes(`: ${handler} `));
+  const event = events.find(({ details }) => {
+    const origin = originOfRefusal(details);
+    return origin.kind === 'plugin' && origin.handler === handler;
+  });
   if (event === undefined) return verdict;
   const what = {
     authorizePublish: `A message from ${client} to ${event.topic} was refused`,
@@ -263,8 +265,9 @@ function refusalAdvice(
   { details: reason, refusalCause }: BrokerEvent,
   { client = '', user = 'NAME' }: DiagnosisRequest,
 ): Recommendation {
-  if (isByPlugin(reason)) return PLUGIN_ADVICE;
-  if (reason?.includes('the permissions in ')) return LOGIN_ADVICE;
+  const { kind } = originOfRefusal(reason);
+  if (kind === 'plugin') return PLUGIN_ADVICE;
+  if (kind === 'invalidLoginPermissions') return LOGIN_ADVICE;
   return adviceForCause(refusalCause, { client: shellQuoted(client), user: shellQuoted(user) });
 }
 
@@ -326,7 +329,7 @@ function banAdvice(ban: string, { client = '', user = '' }: DiagnosisRequest): R
 }
 
 function permissionAdvice(
-  { ban, decision, why, closedQueue }: QueryResult<'judge'>,
+  { ban, decision, why, closedQueue, isDeniedByLogin }: QueryResult<'judge'>,
   request: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): Recommendation[] {
@@ -340,7 +343,8 @@ function permissionAdvice(
         command: `robust-server queues show ${shellQuoted(closedQueue)}`,
       },
     ];
-  if (why?.startsWith('an access rule in ')) return [LOGIN_ADVICE]; // no stored rule can lift this denial
+  // No stored rule can lift this denial.
+  if (isDeniedByLogin ?? originOfRefusal(why).kind === 'loginRule') return [LOGIN_ADVICE];
   return [
     {
       message: 'Review the stored rules, which follow those of mqtt.acl.rules. The first matching rule applies.',

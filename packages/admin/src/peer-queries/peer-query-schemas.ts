@@ -360,6 +360,8 @@ export const QUERIES = {
       why: z.string().optional(),
       source: z.string().optional(),
       closedQueue: z.string().optional(),
+      /** Releases up to 0.11 say this only in `why`. */
+      isDeniedByLogin: z.boolean().optional(),
       login: z.enum(['known', 'unknown']).optional(),
       /** The plug-ins that may still refuse an allowed request. */
       plugins: z.string().optional(),

@@ -38,6 +38,7 @@ import { compareEntries, type RuleChanges, RuleTable } from './acl-rule-table.js
 import type { AclOptions, PreviousRules } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { decodeLogin, LOGIN_SOURCES } from './login-permissions.js';
+import { LOGIN_RULE_IN } from './refusal-reasons.js';
 import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
 import { isPlainClaim, levelOf, whyNoClaim, whyNoLevel } from './topic-placeholders.js';
 
@@ -300,15 +301,21 @@ export class Acl implements Authorizer {
     if (decided === DENIED_BY_PREVIOUS) return `it is denied by ${UNTIL_RESTART}`;
     let cause = 'no access rule allows it';
     if (decided !== undefined) {
-      const where = 'set' in decided ? '' : ` in ${loginSourceOf(client)}`;
+      const rule = 'set' in decided ? 'an access rule' : LOGIN_RULE_IN + loginSourceOf(client);
       const filter = filtersFor(decided.rule, this.#cacheOf(this.judgedAs(client)).names).find((own) =>
         concerns(own, 'deny', topic),
       );
-      cause = `an access rule${where} denies ${filter}`;
+      cause = `${rule} denies ${filter}`;
     }
     const request = { client, action, topic };
     const name = this.#unusableName(request, decided?.rule) ?? this.#unusableClaim(request, decided?.rule);
     return name === undefined ? cause : `${cause}: ${name}`;
+  }
+
+  /** Whether a rule of the client's login denies the request, so that no stored rule can allow it. */
+  isDeniedByLogin({ client, action, topic }: Request): boolean {
+    const decided = this.#decidingRule(client, action, topic, action === 'publish' ? concernsName : concernsFilter);
+    return decided !== DENIED_BY_PREVIOUS && decided?.rule.permission === 'deny' && !('set' in decided);
   }
 
   /** Names the rule or setting that gives this verdict. Undefined if none does, or if there are no restrictions. */

@@ -23,6 +23,7 @@ import {
   widestOf,
 } from './acl-rule.js';
 import type { Authentication } from './authenticator.js';
+import { LOGIN_PERMISSIONS_IN } from './refusal-reasons.js';
 import { isRefusedMessage } from './reserved-topics.js';
 
 /** They are stored with each session, and a check tries them one by one. */
@@ -55,7 +56,7 @@ export function withPermissions(result: Authentication, document: unknown, field
   try {
     return { ...result, loginPermissions: encode(document, fields) };
   } catch (error) {
-    const why = `the permissions in ${LOGIN_SOURCES[fields.source]} are invalid: ${errorMessage(error)}`;
+    const why = `${LOGIN_PERMISSIONS_IN}${LOGIN_SOURCES[fields.source]} are invalid: ${errorMessage(error)}`;
     return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why };
   }
 }

@@ -29,6 +29,8 @@ export interface DryRunResult {
   readonly closedQueue?: string | undefined;
   /** The plug-ins that may still refuse an allowed request. */
   readonly plugins?: string | undefined;
+  /** @internal Set for a denial of a client whose login has permissions. */
+  readonly isDeniedByLogin?: boolean | undefined;
 }
 
 const PACKET = {
@@ -67,5 +69,8 @@ export async function dryRunRequest(
   const checked = { client, action, topic: withoutPrefix(final) };
   const source = decision === 'undecided' ? undefined : permissions?.acl.sourceOf(checked, decision);
   const closedQueue = decision === 'deny' ? permissions?.acl.closedQueueOf(client, final) : undefined;
-  return { decision, topic: final, why, source, closedQueue, plugins: extension.current?.pluginsFor(action) };
+  const isDeniedByLogin =
+    decision === 'deny' && loginPermissions ? permissions?.acl.isDeniedByLogin(checked) : undefined;
+  const plugins = extension.current?.pluginsFor(action);
+  return { decision, topic: final, why, source, closedQueue, plugins, isDeniedByLogin };
 }

@@ -7,6 +7,7 @@ import type { Authorizer, ClientIdentity, Verdict } from '../../access/authorize
 import { clientKind } from '../../access/client-kinds.js';
 import type { DeniedRequest } from '../../access/denial-cause.js';
 import { withoutPrefix } from '../../access/fail-closed-authorizer.js';
+import { naming } from '../../access/refusal-reasons.js';
 import { isThenable, notify } from '../../access/safe-callbacks.js';
 import type { DeliverHookResult, PublishHookResult, SubscribeHookResult } from '../../connection/broker-hooks.js';
 import type { PublishPacket, SubscriptionRequest } from '../../protocol/packets.js';
@@ -16,7 +17,7 @@ import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, resumed } from '
 import { forwardChange, grantedRequest, type Ignore, publishChange } from './handler-changes.js';
 import { defineLazy } from './lazy-field.js';
 import { asPublish, asSubscription, REFUSED } from './packet-conversion.js';
-import { naming, pluginOf, reactingTo } from './plugin-context.js';
+import { pluginOf, reactingTo } from './plugin-context.js';
 
 /** Copying a smaller payload costs less than deferring the copy. */
 const LAZY_PAYLOAD_BYTES_MIN = 2048;

@@ -13,6 +13,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type AedesOptions, type AedesPublishPacket, Aedes as LibraryAedes } from 'aedes';
 import type { Authorizer, ClientIdentity } from '../../access/authorizer.js';
+import { naming } from '../../access/refusal-reasons.js';
 import { notify, settleWithTimeout } from '../../access/safe-callbacks.js';
 import type { Extension } from '../../connection/aedes-extension-point.js';
 import type { HookRunnerDeps } from '../../connection/hook-runner.js';
@@ -48,7 +49,6 @@ import {
   currentChain,
   currentPlugin,
   inChain,
-  naming,
   passedErrors,
   pluginOf,
   reactingTo,

@@ -2,6 +2,7 @@
 // events.
 
 import { type Authentication, type Authenticator, credentialsOf } from '../../access/authenticator.js';
+import { naming } from '../../access/refusal-reasons.js';
 import { isOutage } from '../../access/safe-callbacks.js';
 import type {
   AuthenticatedIdentity,
@@ -17,7 +18,7 @@ import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, unverified } from './default-handlers.js';
 import { changedConnect, withSession } from './handler-changes.js';
 import { asConnect } from './packet-conversion.js';
-import { naming, pluginOf } from './plugin-context.js';
+import { pluginOf } from './plugin-context.js';
 import type { WillReviewer } from './will-reviewer.js';
 
 type Refusal = Extract<Authentication, { kind: 'refused' }>;

@@ -3,6 +3,7 @@
 import type { ClientIdentity } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import type { DeniedRequest } from '../../access/denial-cause.js';
+import { naming } from '../../access/refusal-reasons.js';
 import type {
   Authorize,
   Checked,
@@ -23,7 +24,7 @@ import { Client, type ClientOwner } from './client.js';
 import { ClientLifecycle } from './client-lifecycle.js';
 import { DEFAULT_HANDLERS } from './default-handlers.js';
 import { placeholderSocket } from './placeholder-socket.js';
-import { naming, pluginOf } from './plugin-context.js';
+import { pluginOf } from './plugin-context.js';
 import type { WillReviewer } from './will-reviewer.js';
 
 export interface ExtensionDeps extends Omit<HookRunnerDeps, 'hooks'> {

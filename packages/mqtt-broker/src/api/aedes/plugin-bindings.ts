@@ -2,10 +2,11 @@
 // (plugin-context.ts).
 
 import type { EventEmitter } from 'node:events';
+import { naming } from '../../access/refusal-reasons.js';
 import { isThenable } from '../../access/safe-callbacks.js';
 import type { MessageListener } from '../../sessions/delivery/in-process-message-types.js';
 import { asError, type Done, type Handlers } from './default-handlers.js';
-import { naming, pluginOf, runAsBroker, runAsPlugin } from './plugin-context.js';
+import { pluginOf, runAsBroker, runAsPlugin } from './plugin-context.js';
 
 type Callable = (...values: unknown[]) => unknown;
 

@@ -65,7 +65,3 @@ export function recordPlugin(_event: unknown, listener: object): void {
   const plugin = currentPlugin();
   if (plugin !== undefined) pluginOf.set(listener, plugin);
 }
-
-/** Prefixes a message with the plug-in that caused it, if any. */
-export const naming = (plugin: string | undefined, message: string): string =>
-  plugin === undefined ? message : `plug-in ${plugin}: ${message}`;

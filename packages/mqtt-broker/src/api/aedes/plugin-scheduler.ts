@@ -10,9 +10,10 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { naming } from '../../access/refusal-reasons.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { Done } from './default-handlers.js';
-import { currentChain, currentPlugin, inChain, type MessageChain, naming, runAsBroker } from './plugin-context.js';
+import { currentChain, currentPlugin, inChain, type MessageChain, runAsBroker } from './plugin-context.js';
 
 const CALLS_PER_ITERATION = 200;
 const UNFINISHED_MAX = 200_000;
