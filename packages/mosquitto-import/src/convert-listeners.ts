@@ -94,7 +94,7 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
   if (usesIdentity)
     report.add(
       'differs',
-      'a user name in CONNECT must match the TLS identity',
+      `a user name in CONNECT must match the TLS identity${proof === 'psk' ? '' : '; without a password, only its part before the first ? must match, or be empty'}`,
       options.get('use_identity_as_username'),
     );
   if (proof === 'psk') report.add('differs', 'psk_hint: the hint is not sent to clients', options.get('psk_hint'));

@@ -46,7 +46,12 @@ export type Authentication =
       readonly decision?: 'final' | 'open' | 'fallback';
     }
   /** The authenticator does not recognize the client, so the next one is tried. `why` is logged if none does. */
-  | { readonly kind: 'unknown'; readonly why?: string };
+  | {
+      readonly kind: 'unknown';
+      readonly why?: string;
+      /** @internal The client is accepted under this name if no other authenticator decides. */
+      readonly fallbackUsername?: string;
+    };
 
 /** Callers treat an exception, a rejection or a timeout as a refusal. */
 export interface Authenticator {
@@ -93,6 +98,7 @@ export function authenticateInOrder(
   return async (credentials) => {
     let open: Authentication | undefined;
     let fallback: Authentication | undefined;
+    let fallbackUsername: string | undefined;
     let hint = '';
     for (const authenticator of authenticators) {
       if (credentials.isAbandoned?.())
@@ -101,6 +107,7 @@ export function authenticateInOrder(
       const result = isThenable(answer) ? await answer : answer; // no await for a synchronous result
       if (result.kind === 'unknown') {
         if (result.why !== undefined) hint = `; ${result.why}`;
+        fallbackUsername ??= result.fallbackUsername;
         continue;
       }
       if (result.kind === 'refused' && result.decision === 'open') open ??= result;
@@ -108,6 +115,7 @@ export function authenticateInOrder(
       else if (result.kind === 'accepted' || open === undefined) return result;
     }
     if (open !== undefined) return open;
+    if (fallbackUsername !== undefined) return { kind: 'accepted', username: fallbackUsername };
     if (fallback !== undefined) return fallback;
     // The user name is ignored if no authenticator can check it. Otherwise an unknown name is refused. An empty name,
     // which firmware sends for a blank field, counts as none.

@@ -20,14 +20,19 @@ export class CertificateAuthenticator implements Authenticator {
     this.#name = name;
   }
 
-  authenticate({ peer: { certificate, pskIdentity }, username }: Credentials): Authentication {
+  authenticate({ peer: { certificate, pskIdentity }, username, password }: Credentials): Authentication {
     if (pskIdentity !== undefined && this.#psk !== undefined) return acceptAs(pskIdentity, username, 'pre-shared key');
     if (certificate === undefined || this.#name === undefined) return { kind: 'unknown' };
     const { commonName, alternativeNames } = certificate;
     const name =
       this.#name === 'common_name' ? commonName : alternativeNames.length === 1 ? alternativeNames[0] : undefined;
     if (name === undefined || name === '') return { kind: 'unknown', why: 'its certificate has no name, or several' };
-    return acceptAs(name, username, 'certificate');
+    const result = acceptAs(name, username, 'certificate');
+    // AWS's device libraries append `?SDK=…` to the user name, even to an empty one. Another method may know the whole
+    // name, and its clients must keep their identity, so the certificate is only the fallback.
+    const [ownPart] = username?.split('?', 1) ?? [];
+    const isSuffixed = result.kind === 'unknown' && !password?.length && (ownPart === '' || ownPart === name);
+    return isSuffixed ? { ...result, fallbackUsername: name } : result;
   }
 }
 
