@@ -2,7 +2,7 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { MosquittoBridge, MosquittoLine } from './bridges/convert-mosquitto-bridges.js';
-import { PREFERS_MQTT_5, SYSTEM_AUTHORITIES } from './bridges/mosquitto-options.js';
+import { isSkipRemark, PREFERS_MQTT_5, SYSTEM_AUTHORITIES } from './bridges/mosquitto-options.js';
 import type { Conversion } from './conversion.js';
 import { isTrue, wordOf } from './mosquitto-conf.js';
 import { printable } from './report.js';
@@ -43,7 +43,7 @@ export function convertBridge(
   for (const [setting, value] of Object.entries(values)) settings.set(`bridges.${name}.${setting}`, value);
   for (const [source, remark] of remarks) {
     if (/^(?:(?:remote_)?password|bridge_capath)$/.test(source.option)) continue;
-    const isSkipped = /^is (?:not supported|skipped)/.test(remark);
+    const isSkipped = isSkipRemark(remark);
     if (restrictsRemote(source)) report.requireAcceptance(source.option, 'not enforced on the remote broker', source);
     else report.add(isSkipped ? 'skipped' : 'differs', `${source.option}${isSkipped ? '' : ':'} ${remark}`, source);
   }

@@ -5,6 +5,7 @@ import {
   BRIDGE_OPTIONS,
   type ImportedBridge,
   isBridgeOption,
+  NOT_SUPPORTED,
   SYSTEM_AUTHORITIES,
   wordOf,
 } from './mosquitto-options.js';
@@ -83,7 +84,7 @@ export function convertBridges(lines: readonly MosquittoLine[]): {
       if (option !== 'include_dir') others.push(line);
     } else {
       const use = BRIDGE_OPTIONS.get(option);
-      const remark = use === undefined ? 'is not supported: Mosquitto 2.1 has no such option' : use(value, bridge);
+      const remark = use === undefined ? `${NOT_SUPPORTED}: Mosquitto 2.1 has no such option` : use(value, bridge);
       bridge.lines.push(line);
       if (remark !== undefined) bridge.remarks.set(line, remark);
     }

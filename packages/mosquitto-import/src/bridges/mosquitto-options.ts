@@ -39,11 +39,17 @@ const setting =
       : undefined;
   };
 
+export const NOT_SUPPORTED = 'is not supported';
+const SKIPPED = 'is skipped';
+
+/** Whether the remark says that its line has no effect. */
+export const isSkipRemark = (remark: string): boolean => remark.startsWith(NOT_SUPPORTED) || remark.startsWith(SKIPPED);
+
 /** An option that RobustMQ does not support. It needs no remark if its value matches what RobustMQ always does. */
 const only =
   (always: string, why: string): Option =>
   (value) =>
-    [firstWord(value), wordOf(value)].includes(always) ? undefined : `is not supported: ${why}`;
+    [firstWord(value), wordOf(value)].includes(always) ? undefined : `${NOT_SUPPORTED}: ${why}`;
 
 /** Mosquitto also accepts 1 for true and 0 for false. */
 export const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true').replace(/^0$/, 'false');
@@ -51,7 +57,7 @@ export const wordOf = (value: string): string => firstWord(value).replace(/^1$/,
 const without =
   (why: string): Option =>
   () =>
-    `is not supported: ${why}`;
+    `${NOT_SUPPORTED}: ${why}`;
 
 /**
  * An option that turns on TLS. If the remote broker does not use TLS, the connection fails, which is safer than sending
@@ -84,7 +90,7 @@ const addresses: Option = (value, bridge) => {
 
 const topic: Option = (value, bridge) => {
   const routes = routesOf(value);
-  if (typeof routes === 'string') return `is skipped: ${routes}`;
+  if (typeof routes === 'string') return `${SKIPPED}: ${routes}`;
   bridge.out.push(...routes.out);
   bridge.in.push(...routes.in);
   for (const way of ['out', 'in'] as const) if (routes[way].length > 0) bridge.qos[way].push(routes.qos);
@@ -100,7 +106,7 @@ const password: Option = (_value, { name }) =>
 const keepAlive: Option = (value, { settings }) => {
   const seconds = firstWord(value);
   if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535)
-    return 'is skipped: it must be a number of seconds up to 65535; the keep alive is 60 s';
+    return `${SKIPPED}: it must be a number of seconds up to 65535; the keep alive is 60 s`;
   settings.set('keep_alive', `${Math.max(Number(seconds), 5)}s`); // Mosquitto also raises values below 5
   return undefined;
 };
@@ -116,7 +122,7 @@ const version: Option = (value, { settings }) => {
     settings.set('protocol_version', '3.1.1');
     return 'the bridge uses only MQTT 3.1.1. Remove protocol_version if the remote broker supports MQTT 5, which adds the properties of messages, loop prevention, and reason codes, without which a denied message can be lost';
   }
-  return `is not supported: the remote broker needs MQTT 3.1.1 or 5, and ${PREFERS_MQTT_5}`;
+  return `${NOT_SUPPORTED}: the remote broker needs MQTT 3.1.1 or 5, and ${PREFERS_MQTT_5}`;
 };
 
 const outgoingRetain: Option = (value, { settings }) => {
