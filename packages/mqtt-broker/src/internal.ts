@@ -17,6 +17,7 @@ export type { GrpcEndpoint } from './cluster/broker-list.js';
 export { type BrokerAddresses, hangUp, type LinkKind, type LinkStatus, type PeerRoute } from './cluster/peer-route.js';
 export type { GivenStores } from './composition-root/default-stores.js';
 export { type ResolvedCreateOptions, resolveCreateOptions } from './composition-root/resolve-create-options.js';
+export { CLIENT_DISCONNECTED } from './diagnostics/event-reasons.js';
 export { resolveEngineOptions } from './engine/contract/engine-options.js';
 export { resolveQuotas } from './limits/quota-options.js';
 export { overlaps } from './protocol/topic-filter.js';

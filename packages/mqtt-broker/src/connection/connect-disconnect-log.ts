@@ -6,6 +6,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../diagnostics/event-log.js';
+import { CLIENT_DISCONNECTED } from '../diagnostics/event-reasons.js';
 import type { RefusalCause } from '../limits/connect-refusal.js';
 import { addressOf } from '../network/transport/transport.js';
 import type { MqttError } from '../protocol/errors.js';
@@ -45,7 +46,7 @@ export class ConnectDisconnectLog {
   /** Logs the end of a connection that had a session. */
   ended(client: ClientIdentity, { kind, detach, log }: End): void {
     if (log === 'said') return;
-    if (detach.kind === 'disconnect') this.left(client, 'it disconnected');
+    if (detach.kind === 'disconnect') this.left(client, CLIENT_DISCONNECTED);
     else if (kind === 'client-lost') this.left(client, detach.cause);
     else this.closed(client, detach.cause);
   }

@@ -193,6 +193,8 @@ export class MqttError extends CodedError<MqttErrorCode> {
    * The client id of an invalid CONNECT, if the error came after that field. The connection does not know the id yet.
    */
   declare clientId?: string;
+  /** @internal For ADDRESS_IN_USE: the listener's address, and the system's error code. */
+  declare bind?: { readonly host: string; readonly port: number; readonly errno: string | undefined } | undefined;
 
   constructor(code: MqttErrorCode, message: string, options: MqttErrorOptions = {}) {
     const { clause } = options;

@@ -39,7 +39,7 @@ async function overloaded(
     allowance,
     reusePort,
     onThrottle: (event) => throttling.push(event),
-    refusals: { log: (_, why) => void refusals.push(why) },
+    refusals: { log: (_, why) => void refusals.push(String(why)) },
     limitReporter: { report: () => {} },
     accept: (transport) =>
       transport.open({

@@ -29,8 +29,11 @@ const CHAINED_BYTES_MAX = 4 * MiB;
 /** Further refusals of one overload get no callback, because a loop that ignores errors would live on them. */
 const REFUSALS_MAX = 1000;
 
-const LOOP = 'a publish loop was stopped. A handler or listener that publishes must ignore its own messages';
-const OVERLOAD = 'calls are refused, because too many are unfinished. Check for a publish loop, or await the callbacks';
+const REFUSALS = {
+  loop: 'a publish loop was stopped. A handler or listener that publishes must ignore its own messages',
+  overload: 'calls are refused, because too many are unfinished. Check for a publish loop, or await the callbacks',
+};
+type Refusal = keyof typeof REFUSALS;
 
 /** Starts a call. It must call `done` exactly once. */
 export type Operation<Input> = (input: Input, done: Done) => void;
@@ -69,7 +72,7 @@ export class PluginScheduler {
     const bytes = typeof payload === 'string' || payload instanceof Uint8Array ? payload.length : 0;
     runAsBroker(() => {
       const refusal = this.#refusalOf(chain, { bytes, suspects });
-      if (refusal !== undefined) return this.#refuse(naming(plugin, refusal), done);
+      if (refusal !== undefined) return this.#refuse(refusal, naming(plugin, REFUSALS[refusal]), done);
       const finish = this.#begin({ bytes, suspects }, done);
       const mustWait = this.#isRunning || this.#queue.length > 0 || this.#started >= CALLS_PER_ITERATION;
       const input = mustWait ? snapshotOf(given) : given;
@@ -96,17 +99,17 @@ export class PluginScheduler {
     return { length, total };
   }
 
-  #refusalOf({ length, total }: MessageChain, { bytes, suspects }: Weight): string | undefined {
+  #refusalOf({ length, total }: MessageChain, { bytes, suspects }: Weight): Refusal | undefined {
     const isEndless = (total?.count ?? 0) > CHAIN_MESSAGES_MAX || bytes > CHAINED_BYTES_MAX;
     const isFull = this.#unfinished >= UNFINISHED_MAX || this.#unfinishedBytes >= UNFINISHED_BYTES_MAX;
-    if (isFull || this.#refused > 0) return OVERLOAD;
-    if (length > SHORT_CHAIN_LENGTH && isEndless) return LOOP;
-    return this.#suspects + suspects > SUSPECTS_MAX ? OVERLOAD : undefined;
+    if (isFull || this.#refused > 0) return 'overload';
+    if (length > SHORT_CHAIN_LENGTH && isEndless) return 'loop';
+    return this.#suspects + suspects > SUSPECTS_MAX ? 'overload' : undefined;
   }
 
-  #refuse(message: string, done: Done): void {
+  #refuse(refusal: Refusal, message: string, done: Done): void {
     if (this.#refused === 0) this.#failures.log({}, message);
-    if (message.endsWith(OVERLOAD) && ++this.#refused > REFUSALS_MAX) return;
+    if (refusal === 'overload' && ++this.#refused > REFUSALS_MAX) return;
     const finish = this.#begin({ bytes: 0, suspects: 0 }, done);
     this.#queue.push(() => finish(new MqttError('QUOTA_EXCEEDED', message)));
   }

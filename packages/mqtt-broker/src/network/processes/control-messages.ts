@@ -1,6 +1,8 @@
 // Control messages between the server and a listener process, sent as JSON in `control` frames.
 
 import type { LimitName } from '../../limits/limit-violation-reporter.js';
+import type { RefusalMessage } from '../../limits/refused-connection-log.js';
+import type { MqttError } from '../../protocol/errors.js';
 import type { ThrottleEvent } from '../transport/accept-throttle.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
@@ -46,6 +48,7 @@ export type Report =
       readonly order: number;
       readonly code: 'ADDRESS_IN_USE' | 'INVALID_OPTION';
       readonly why: string;
+      readonly bind?: MqttError['bind'];
     }
   /** A heartbeat, sent every second, and more often while clients connect. A process that sends none is considered hung. */
   | { readonly what: 'alive'; readonly cpuSeconds: number; readonly residentBytes: number; readonly frames: number }
@@ -55,7 +58,7 @@ export type Report =
       readonly what: 'refused';
       readonly listener: number;
       readonly fields: { readonly address: string };
-      readonly message: string;
+      readonly message: RefusalMessage;
     }
   | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake | ClientVerdict }
   | { readonly what: 'throttle'; readonly listener: number; readonly event: ThrottleEvent }

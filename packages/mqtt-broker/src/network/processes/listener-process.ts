@@ -125,7 +125,13 @@ export class ListenerProcess {
     } catch (error) {
       const isTaken = error instanceof MqttError && error.code === 'ADDRESS_IN_USE';
       const code = isTaken ? 'ADDRESS_IN_USE' : 'INVALID_OPTION';
-      this.#report({ what: 'failed', order: number, code, why: errorMessage(error) });
+      this.#report({
+        what: 'failed',
+        order: number,
+        code,
+        why: errorMessage(error),
+        bind: isTaken ? error.bind : undefined,
+      });
     }
   }
 

@@ -227,7 +227,9 @@ export class ProcessHandle {
         this.#settle(report.order)?.resolve(report.address);
         return;
       case 'failed':
-        this.#settle(report.order)?.reject(new MqttError(report.code, report.why));
+        this.#settle(report.order)?.reject(
+          Object.assign(new MqttError(report.code, report.why), { bind: report.bind }),
+        );
         return;
       case 'credits':
         this.#onCreditsRequested();

@@ -106,7 +106,9 @@ export function bindError({ host, port }: Address, error: unknown): MqttError {
         : code === 'EADDRNOTAVAIL'
           ? 'no interface of this machine has that address; use one that it has, or :: for all'
           : errorMessage(error);
-  return new MqttError('ADDRESS_IN_USE', `cannot listen on ${address}: ${code ?? 'unknown'}: ${advice}`, {
+  const failure = new MqttError('ADDRESS_IN_USE', `cannot listen on ${address}: ${code ?? 'unknown'}: ${advice}`, {
     cause: error,
   });
+  failure.bind = { host, port, errno: typeof code === 'string' ? code : undefined };
+  return failure;
 }

@@ -10,6 +10,7 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { DEFAULT_CIPHERS, type SecureContextOptions, type TLSSocket } from 'node:tls';
+import type { RefusalMessage } from '../../limits/refused-connection-log.js';
 import { MqttError } from '../../protocol/errors.js';
 import { quoted } from '../../protocol/quote-client-text.js';
 
@@ -93,12 +94,12 @@ export function pskIdentityOf(socket: TLSSocket): string | undefined {
 const WRONG_KEY = ['ERR_SSL_DECRYPTION_FAILED_OR_BAD_RECORD_MAC', 'ERR_SSL_BINDER_DOES_NOT_VERIFY'];
 
 /** Returns the log message for a handshake that failed because of its pre-shared key, or undefined for other causes. */
-export function pskFailureOf(socket: Socket, code = ''): string | undefined {
+export function pskFailureOf(socket: Socket, code = ''): RefusalMessage | undefined {
   const offer = offers.get(socket);
   if (offer === undefined) return undefined;
   const identity = quoted(offer.identity);
-  if (!offer.isKnown) return `a client was refused: its PSK identity ${identity} is not in psk_file`;
+  if (!offer.isKnown) return { refusedBecause: `its PSK identity ${identity} is not in psk_file` };
   return WRONG_KEY.includes(code)
-    ? `a client was refused: it has a wrong key for the PSK identity ${identity}`
+    ? { refusedBecause: `it has a wrong key for the PSK identity ${identity}` }
     : undefined;
 }

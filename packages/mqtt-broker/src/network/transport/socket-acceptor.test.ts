@@ -3,8 +3,6 @@ import { createServer, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { nullLogger } from '@robustmq/stdx/logger';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { OpenSocketLimiter } from '../../limits/open-socket-limiter.js';
 import { SocketAcceptor } from './socket-acceptor.js';
 import { TrustedAddressSet } from './trusted-address-set.js';
@@ -19,7 +17,7 @@ it('keeps the client address of a socket when an older socket with the same port
     allowHalfOpen: false,
     timeoutMs: 1000,
     clock,
-    refusals: new RateLimitedLog(clock, nullLogger),
+    refusals: { log: () => {} },
   });
   const arrive = async (client: string): Promise<Socket> => {
     const socket = Object.assign(new PassThrough(), {
@@ -49,7 +47,7 @@ it('drops a socket that was reset before it had an address, if a PROXY header is
     allowHalfOpen: false,
     timeoutMs: 1000,
     clock,
-    refusals: new RateLimitedLog(clock, nullLogger),
+    refusals: { log: () => {} },
   } as const);
   const socket = Object.assign(new PassThrough(), { setNoDelay: () => socket, setKeepAlive: () => socket });
   acceptor.server.emit('connection', socket);

@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { connectTimedOut, type RefusalLog } from '../../limits/refused-connection-log.js';
+import { connectTimedOut, type RefusalLog, type RefusalMessage } from '../../limits/refused-connection-log.js';
 import { pskFailureOf } from './pre-shared-keys.js';
 import type { PeerAddress } from './transport.js';
 
@@ -21,7 +21,7 @@ export const refusedHandshakes = new WeakMap<Socket, 'CERT_HAS_EXPIRED' | 'TCP_S
 /** Logs a client that was refused because its certificate is untrusted. */
 export function logUntrusted(refusals: RefusalLog, { socket, peer: { address } }: TlsClient): void {
   const error = refusedHandshakes.get(socket) ?? verificationErrorOf(socket);
-  refusals.log({ address, error }, `a client was refused: ${whyDistrusted(error)}`);
+  refusals.log({ address, error }, { refusedBecause: whyDistrusted(error) });
 }
 
 /** Logs a server's `tlsClientError` event. */
@@ -69,12 +69,14 @@ export const whyDistrusted = (error = ''): string =>
 const DISTRUSTS =
   'a client ended the TLS handshake: it does not trust the certificate of this server. ' +
   'Give the client the certificate of the signing CA (mosquitto_pub: --cafile), or use a certificate from a CA that it trusts';
-const NOT_TLS =
-  'a client was refused: it does not use TLS, and this port is for TLS (a load balancer that sends PROXY headers must be in proxy_protocol)';
-const NO_CERTIFICATE = 'a client was refused: it presented no TLS certificate, and client_certificate is "required"';
+const NOT_TLS = {
+  refusedBecause:
+    'it does not use TLS, and this port is for TLS (a load balancer that sends PROXY headers must be in proxy_protocol)',
+};
+const NO_CERTIFICATE = { refusedBecause: 'it presented no TLS certificate, and client_certificate is "required"' };
 
 /** Messages by Node error code. Clients that distrust the server send various alerts, or none. */
-const FAILURES: Readonly<Record<string, string>> = {
+const FAILURES: Readonly<Record<string, RefusalMessage>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: NOT_TLS,
   ERR_SSL_HTTP_REQUEST: NOT_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NOT_TLS,
@@ -86,8 +88,10 @@ const FAILURES: Readonly<Record<string, string>> = {
   ECONNRESET:
     'a client closed during the TLS handshake, often because it does not trust the certificate of this server: check the client’s log',
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: NO_CERTIFICATE,
-  ERR_SSL_UNSUPPORTED_PROTOCOL: 'a client was refused: it supports only TLS versions older than min_version',
-  ERR_SSL_NO_SHARED_CIPHER:
-    'a client was refused: it has no cipher suite in common with this listener. Add its suite to ciphers (a weak one, such as CCM-8, also needs :@SECLEVEL=0), or add the certificate type (RSA or ECDSA) or psk_file that the suite needs',
+  ERR_SSL_UNSUPPORTED_PROTOCOL: { refusedBecause: 'it supports only TLS versions older than min_version' },
+  ERR_SSL_NO_SHARED_CIPHER: {
+    refusedBecause:
+      'it has no cipher suite in common with this listener. Add its suite to ciphers (a weak one, such as CCM-8, also needs :@SECLEVEL=0), or add the certificate type (RSA or ECDSA) or psk_file that the suite needs',
+  },
   ERR_TLS_HANDSHAKE_TIMEOUT: connectTimedOut('its TLS handshake'),
 };

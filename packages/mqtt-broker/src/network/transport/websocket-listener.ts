@@ -42,7 +42,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
   const take = upgradesTo(accept, options);
   server.on('clientError', (error: RequestError, socket: Socket) => {
     const why = error.rawPacket && mistakeIn(error.rawPacket);
-    if (why !== undefined) refusals.log({ address: peerOf(socket).address }, `a client was refused: ${why}`);
+    if (why !== undefined) refusals.log({ address: peerOf(socket).address }, { refusedBecause: why });
     if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT')
       refusals.log({ address: peerOf(socket).address }, connectTimedOut('its WebSocket request'));
     const status = STATUS_OF_ERROR[error.code ?? ''] ?? '400 Bad Request';
