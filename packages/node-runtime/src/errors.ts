@@ -169,6 +169,3 @@ export class RuntimeError extends CodedError<RuntimeErrorCode> {
   }
 }
 shareClassIdentity(RuntimeError, 'RuntimeError');
-
-/** The node that was called is running, but has another secret or certificate than the caller. */
-export class CredentialMismatch extends RuntimeError {}

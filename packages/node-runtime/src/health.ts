@@ -193,4 +193,5 @@ export class Health {
   }
 }
 
-const NOT_STARTED: CheckResult = { ok: false, reason: 'not started yet' };
+/** A health report has no code for this result, so its readers compare the reason. */
+export const NOT_STARTED = { ok: false, reason: 'not started yet' } as const satisfies CheckResult;

@@ -15,5 +15,12 @@ export { isClusterSetting, reloadableSettings, rowOf } from './config/setting-ow
 export { ACCESS_SETTINGS, type Risk, SETTING_TABLE } from './config/setting-table.js';
 // The "shared file" is the configuration file that is stored in the cluster, for all nodes.
 export { checkFileToStore, readSharedFile, withMessageShards } from './config/shared-file.js';
-export { parseFileContents } from './config/sources.js';
-export { CredentialMismatch } from './errors.js';
+export { originKind, parseFileContents } from './config/sources.js';
+export { NOT_STARTED } from './health.js';
+export {
+  CredentialMismatch,
+  NodeCallError,
+  nodeFailureIn,
+  stillStarting,
+  unsupportedByVersion,
+} from './node-call-error.js';

@@ -2,12 +2,12 @@
 
 import { type ChannelCredentials, Metadata, type ServiceError, type sendUnaryData, status } from '@grpc/grpc-js';
 import { CHANNEL_OPTIONS, channelCredentials, rpcErrorMessage } from '@robustmq/meta-raft/client';
-import { isCertificateFailure } from '@robustmq/meta-raft/internal';
+import { isCertificateFailure, NEVER_SENT } from '@robustmq/meta-raft/internal';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { assertSendableSecret } from './config/join-settings.js';
-import { CredentialMismatch, RuntimeError } from './errors.js';
+import { RuntimeError } from './errors.js';
 import {
   type AskResponse,
   BrokerChange,
@@ -17,6 +17,13 @@ import {
   type NodeServiceServer,
   NodeServiceService,
 } from './gen/robustmq/node/v1/node.js';
+import {
+  CredentialMismatch,
+  NODE_FAILURES,
+  NodeCallError,
+  nodeFailureIn,
+  unsupportedByVersion,
+} from './node-call-error.js';
 
 export const NODE_SERVICE = NodeServiceService;
 
@@ -56,6 +63,8 @@ export interface NodeAnswers {
 
 /** The gRPC metadata key for the id of the intended node. Earlier versions do not send it. */
 const TARGET_NODE_KEY = 'robustmq-to';
+/** The gRPC metadata key for the NodeFailure of a refusal, or `other`. Releases up to 0.11 do not send it. */
+const FAILURE_KEY = 'robustmq-failure';
 
 /**
  * Creates the service. An address may be misconfigured, so a call fails if it is meant for a node other than `node`.
@@ -100,7 +109,13 @@ export function nodeService(answers: NodeAnswers, node?: number): NodeServiceSer
 function respondWith<Answer>(answer: sendUnaryData<Answer>, work: () => Promise<Answer>): void {
   work().then(
     (given) => answer(null, given),
-    (error: unknown) => answer({ code: status.FAILED_PRECONDITION, details: errorMessage(error) }),
+    (error: unknown) => {
+      const metadata = new Metadata();
+      // A NO_ANSWER is about a third node, which this one has called.
+      const isOwn = error instanceof NodeCallError && error.code === 'USAGE';
+      metadata.set(FAILURE_KEY, (isOwn && error.failure) || 'other');
+      answer({ code: status.FAILED_PRECONDITION, details: errorMessage(error), metadata });
+    },
   );
 }
 
@@ -277,12 +292,21 @@ function headersOf(secret: string | undefined, to: number | undefined): Metadata
   return headers;
 }
 
-function errorOf(failure: ServiceError, timeoutMs = CALL_TIMEOUT_MS): RuntimeError {
+function errorOf(failure: ServiceError, timeoutMs = CALL_TIMEOUT_MS): NodeCallError {
   const { code, details } = failure;
-  if (code === status.FAILED_PRECONDITION) return new RuntimeError('USAGE', details);
-  if (code === status.UNIMPLEMENTED) return new RuntimeError('NO_ANSWER', 'its version does not support this request');
-  if (code === status.UNAUTHENTICATED || isCertificateFailure(details))
-    return new CredentialMismatch('NO_ANSWER', rpcErrorMessage(failure));
-  const isTimeout = code === status.DEADLINE_EXCEEDED;
-  return new RuntimeError('NO_ANSWER', isTimeout ? `no response within ${timeoutMs} ms` : rpcErrorMessage(failure));
+  if (code === status.FAILED_PRECONDITION) {
+    const [sent = nodeFailureIn(details)] = failure.metadata.get(FAILURE_KEY);
+    return new NodeCallError(
+      'USAGE',
+      details,
+      NODE_FAILURES.find((known) => known === sent),
+    );
+  }
+  if (code === status.UNIMPLEMENTED) return unsupportedByVersion('request', 'NO_ANSWER');
+  const reason = rpcErrorMessage(failure);
+  if (code === status.UNAUTHENTICATED) return new CredentialMismatch('NO_ANSWER', reason, 'unauthenticated');
+  const kind = details.startsWith(NEVER_SENT) ? 'unreachable' : undefined;
+  if (isCertificateFailure(details)) return new CredentialMismatch('NO_ANSWER', reason, kind);
+  if (code === status.DEADLINE_EXCEEDED) return new NodeCallError('NO_ANSWER', `no response within ${timeoutMs} ms`);
+  return new NodeCallError('NO_ANSWER', reason, kind);
 }

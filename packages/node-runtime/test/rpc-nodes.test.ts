@@ -1,7 +1,16 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
+import {
+  Server,
+  ServerCredentials,
+  type ServerErrorResponse,
+  status,
+  type UntypedServiceImplementation,
+} from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
-import { NodeCalls } from '../src/rpc-nodes.js';
+import { RuntimeError } from '../src/errors.js';
+import { NodeCallError, stillStarting, unsupportedByVersion } from '../src/node-call-error.js';
+import { NODE_SERVICE, NodeCalls, nodeService } from '../src/rpc-nodes.js';
 
 it('an unreachable node yields a readable error', async () => {
   const server = createServer().listen(0, '127.0.0.1');
@@ -12,6 +21,47 @@ it('an unreachable node yields a readable error', async () => {
   const calls = new NodeCalls({ secret: undefined, credentials: undefined });
   await expect(calls.broker(`127.0.0.1:${port}`)).rejects.toMatchObject({
     code: 'NO_ANSWER',
+    failure: 'unreachable',
     message: `no connection (connect ECONNREFUSED 127.0.0.1:${port})`,
   });
+});
+
+/** Resolves to the error of a call to this service. */
+async function errorFrom(service: UntypedServiceImplementation): Promise<unknown> {
+  const server = new Server();
+  server.addService(NODE_SERVICE, service);
+  const port = await new Promise((resolve) =>
+    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, bound) => resolve(bound)),
+  );
+  return await new NodeCalls({ secret: undefined, credentials: undefined })
+    .ask(`127.0.0.1:${port}`, { question: 'command', input: {}, timeoutMs: 30_000 })
+    .catch((error: unknown) => error)
+    .finally(() => server.forceShutdown());
+}
+
+it.each([
+  [new NodeCallError('USAGE', 'other words', 'starting'), 'starting'],
+  [new NodeCallError('USAGE', 'other words', 'unsupported'), 'unsupported'],
+  [new RuntimeError('USAGE', 'its version is fine'), undefined],
+  [new NodeCallError('NO_ANSWER', 'no connection', 'unreachable'), undefined],
+])('the kind of a refusal does not depend on its words (%#)', async (refusal, failure) => {
+  const refuse = () => Promise.reject(refusal);
+  const service = nodeService({ broker: refuse, clients: refuse, change: refuse, ask: refuse });
+  expect(await errorFrom(service)).toMatchObject({ code: 'USAGE', message: refusal.message, failure });
+});
+
+it.each([
+  [status.FAILED_PRECONDITION, 'it is still starting', 'starting'],
+  [status.FAILED_PRECONDITION, 'its version does not support this query', 'unsupported'],
+  [status.FAILED_PRECONDITION, 'it does not have the broker role', undefined],
+  [status.UNIMPLEMENTED, '', 'unsupported'],
+  [status.UNAUTHENTICATED, 'any words', 'unauthenticated'],
+])('recognizes status %d "%s" of a release that sends no code', async (code, details, failure) => {
+  const ask = (_: unknown, answer: (error: Partial<ServerErrorResponse>) => void) => answer({ code, details });
+  expect(await errorFrom({ ask })).toMatchObject({ failure });
+});
+
+it('keeps the words that the commands of earlier releases match', () => {
+  expect(stillStarting().message).toContain('still starting');
+  expect(unsupportedByVersion('query').message).toMatch(/^its version/);
 });

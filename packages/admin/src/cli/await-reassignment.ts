@@ -26,6 +26,7 @@ export async function awaitReassignment(started: Reassignment, { clock, poll, pr
   let line = asLine(status.message);
   let printed = { line: '', atMs: clock.now() };
   let isCopying = true;
+  let isResponding = true;
   while (!status.done) {
     if (line !== printed.line) {
       print(line);
@@ -41,10 +42,12 @@ export async function awaitReassignment(started: Reassignment, { clock, poll, pr
     try {
       status = await poll();
       line = asLine(status.message);
+      isResponding = true;
       isCopying = status.replicasToCopy + status.replicasToDelete > 0;
     } catch (error) {
       if (!(error instanceof CodedError) || (error.next === 'never' && error.code !== 'NO_ANSWER')) throw error;
-      if (!line.startsWith('no response')) line = `no response: ${errorMessage(error)}`;
+      if (isResponding) line = `no response: ${errorMessage(error)}`;
+      isResponding = false;
       isCopying = false;
     }
     if (status.replicationFactor !== started.replicationFactor)

@@ -1,13 +1,13 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { AdminClient, type Transport } from '../client/admin-client.js';
+import { AdminClient, ForeignResponse, type Transport } from '../client/admin-client.js';
 import { awaitRemoteExit } from './await-remote-exit.js';
 
 type Poll = Error | { node: number; pid?: number; checks?: object; items?: object[]; unreachableNodes?: object[] };
 
 const STOPPING = { node: 3, checks: { process: { ok: false } } };
 const SEEN_BY_PEER = { node: 1, items: [{ nodeId: 3, message: 'not ready: process: it is stopping' }] };
-const NO_BACKEND = new Error('not from a RobustMQ server (HTTP 503)');
+const NO_BACKEND = new ForeignResponse('http://proxy', 503);
 const unreachable = (reason: string) => ({ node: 1, unreachableNodes: [{ nodeId: 3, reason }] });
 
 /** Returns the number of polls, or the error. The last response is repeated. */
@@ -35,6 +35,7 @@ async function waitThrough(polls: readonly Poll[]): Promise<unknown> {
 
 it.each<[string, Poll[]]>([
   ['its port closes', [STOPPING, new Error('socket hang up'), new Error('connect ECONNREFUSED')]],
+  ['its proxy has no backend', [STOPPING, NO_BACKEND, new ForeignResponse('http://proxy', 502)]],
   ['it has a new process', [STOPPING, { node: 3, pid: 8 }]],
   ['its container has restarted', [STOPPING, { node: 3, items: [{ nodeId: 3 }] }]],
   ['the nodes behind a load balancer stop listing it', [SEEN_BY_PEER, NO_BACKEND, SEEN_BY_PEER, { node: 1 }]],

@@ -2,16 +2,19 @@
 // node as soon as it is not ready, long before it exits.
 
 import { RuntimeError } from '@robustmq/node-runtime';
+import { nodeFailureIn } from '@robustmq/node-runtime/internal';
 import { nodeStateOf } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import type { AdminClient } from '../client/admin-client.js';
+import { type AdminClient, ForeignResponse } from '../client/admin-client.js';
 import { listNodes } from '../operations/nodes.js';
 
 const POLL_INTERVAL_MS = 250;
-/** Nothing listens at the address, or its name is gone with its container. A reverse proxy reports this as 502. */
-const PORT_CLOSED = /ECONNREFUSED|ENOTFOUND|\(HTTP 502\)/;
+/** Node's words if nothing listens at the address, or its name is gone with its container. */
+const PORT_CLOSED = /ECONNREFUSED|ENOTFOUND/;
+/** How a reverse proxy reports the same. */
+const BAD_GATEWAY = 502;
 
 interface StoppingNode {
   readonly nodeId: number;
@@ -33,7 +36,7 @@ export async function awaitRemoteExit(node: StoppingNode, client: Client, clock:
       failure = undefined;
     } catch (error) {
       failure = errorMessage(error);
-      if (PORT_CLOSED.test(failure)) return;
+      if (PORT_CLOSED.test(failure) || (error instanceof ForeignResponse && error.status === BAD_GATEWAY)) return;
     }
   }
   if (failure === undefined)
@@ -52,6 +55,6 @@ async function hasExited({ nodeId, pid }: StoppingNode, client: Client): Promise
     return !items.some(
       (one) => one.nodeId === nodeId && (one.state ?? nodeStateOf({ state: one.message ?? '' })).phase === 'stopping',
     );
-  if (reason.startsWith('no connection')) return true;
+  if (nodeFailureIn(reason) === 'unreachable') return true;
   throw new RuntimeError('NO_ANSWER', `it does not respond to node ${status.node}: ${reason}`);
 }

@@ -4,6 +4,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { hasCode, OperationFailed } from '../client/admin-client.js';
+import { isAboutNode } from '../operations/node-sentence.js';
 import type { AdminCommand } from './command-definition.js';
 
 export const NODE_ARG = { node: { type: 'number', demandOption: true, describe: 'the node_id of the node' } } as const;
@@ -26,7 +27,7 @@ export const withErrorLines = (commands: readonly AdminCommand[]): AdminCommand[
     ...command,
     run: (given, context) =>
       command.run(given, context).catch((error: unknown) => {
-        if (!(error instanceof OperationFailed) || !error.message.startsWith('Node ')) throw error;
+        if (!(error instanceof OperationFailed) || !isAboutNode(error.message)) throw error;
         throw new RuntimeError(error.code, asLine(error.message), { cause: error });
       }),
   }));

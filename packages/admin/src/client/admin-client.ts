@@ -167,5 +167,15 @@ export class OperationFailed extends RuntimeError {
   }
 }
 
+/** Something other than a RobustMQ server has responded, such as a proxy. */
+export class ForeignResponse extends RuntimeError {
+  readonly status: number | undefined;
+
+  constructor(url: string, status?: number) {
+    super('NO_ANSWER', `the response of ${url} is not from a RobustMQ server${status ? ` (HTTP ${status})` : ''}`);
+    this.status = status;
+  }
+}
+
 export const hasCode = (error: unknown, code: ErrorCode): error is OperationFailed =>
   error instanceof OperationFailed && error.problem.code === code;

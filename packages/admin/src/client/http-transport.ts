@@ -11,7 +11,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { readTextFileSync } from '@robustmq/stdx/text-file';
 import { httpRequest, type Method, type ProblemDetails } from '../api-schemas/v2/index.js';
 import { Download } from '../operations/operation.js';
-import { OperationFailed, type Transport, timeoutOf } from './admin-client.js';
+import { ForeignResponse, OperationFailed, type Transport, timeoutOf } from './admin-client.js';
 
 export interface HttpOptions {
   readonly url: string;
@@ -52,7 +52,7 @@ export function httpTransport(options: HttpOptions, warn: (line: string) => unkn
   const report = async (path: string, field: string): Promise<object> => {
     const body = await send(server, { method: 'GET', url: path }, readJson);
     if (field in body) return body;
-    throw notOurs(server);
+    throw new ForeignResponse(server.base);
   };
   return {
     run: (operation, input, dryRun) =>
@@ -138,19 +138,13 @@ const readJson: Reader = async (response, server) => {
   if (headers.location !== undefined && status >= 300 && status < 400)
     throw new RuntimeError('USAGE', `${server.base} redirects to ${headers.location}: correct --url`);
   const body = headers['content-type']?.includes('json') ? JSON.parse(content) : undefined;
-  if (typeof body !== 'object' || body === null) throw notOurs(server, status);
+  if (typeof body !== 'object' || body === null) throw new ForeignResponse(server.base, status);
   if (status < 400 || 'checks' in body) return body; // a node that is not ready reports its checks with 503
   if (status === 404 && (body.code === 'NO_ROUTE' || body.code === 'ROUTE_NOT_FOUND'))
     throw new RuntimeError('USAGE', `${server.base} is too old for this command: upgrade it, or use another node`);
   if (status === 404 && 'known' in body)
     throw new RuntimeError('USAGE', `${server.base} has no HTTP API: check the path of --url, and its http.login`);
-  if (typeof body.detail !== 'string') throw notOurs(server, status);
+  if (typeof body.detail !== 'string') throw new ForeignResponse(server.base, status);
   const problem = body as ProblemDetails; // the error format of all routes
   throw new OperationFailed(status === 401 ? { ...problem, hint: TOKEN_HINT } : problem);
 };
-
-const notOurs = ({ base }: Server, status?: number): RuntimeError =>
-  new RuntimeError(
-    'NO_ANSWER',
-    `the response of ${base} is not from a RobustMQ server${status ? ` (HTTP ${status})` : ''}`,
-  );

@@ -3,6 +3,7 @@
 // version, the command queries the cluster itself where the operation allows that.
 
 import { formatAddress, type LoadedConfig, listNodes, RuntimeError } from '@robustmq/node-runtime';
+import { NodeCallError } from '@robustmq/node-runtime/internal';
 import {
   CLUSTER_RESPONSE_MS_MAX,
   fetchJson,
@@ -95,9 +96,11 @@ async function connect(loaded: LoadedConfig): Promise<Ask> {
   return async (input, timeoutMs) => {
     const response = (await calls.ask(address, { question: 'command', input, timeoutMs }).catch((error: unknown) => {
       const why = errorMessage(error);
-      if (why.startsWith('its version')) throw new NotDelivered('USAGE', tooOld(address));
-      if (why.includes('shared secret')) throw new RuntimeError('ACCESS_DENIED', why);
-      const Failure = /^no connection|still starting/.test(why) || 'ping' in input ? NotDelivered : RuntimeError;
+      const failure = error instanceof NodeCallError ? error.failure : undefined;
+      if (failure === 'unsupported') throw new NotDelivered('USAGE', tooOld(address));
+      if (failure === 'unauthenticated') throw new RuntimeError('ACCESS_DENIED', why);
+      const Failure =
+        failure === 'unreachable' || failure === 'starting' || 'ping' in input ? NotDelivered : RuntimeError;
       throw new Failure('NO_ANSWER', `the server at ${address} does not respond: ${why}. ${NO_SERVER_ADVICE}`);
     })) as CommandResponse; // the response to this question
     if ('problem' in response) throw new OperationFailed(response.problem);

@@ -1,7 +1,7 @@
 // Serves the commands that reach this node over gRPC. The caller has the cluster's credentials, with which it could
 // write to the metadata and its audit log directly. So it has the admin role, and is trusted with its name.
 
-import { RuntimeError } from '@robustmq/node-runtime';
+import { stillStarting, unsupportedByVersion } from '@robustmq/node-runtime/internal';
 import type { Node } from '@robustmq/roles';
 import * as z from 'zod';
 import { type ProblemDetails, Role } from '../api-schemas/v2/index.js';
@@ -44,10 +44,8 @@ export function commandHandler(node: Node, cluster: PeerQueryFanOut): (given: un
     const { input, dryRun, caller } = request;
     const operation = operations.find(({ method, path }) => `${method} ${path}` === request.operation);
     // A command changes users and tokens with its own credentials. Those of the node may be for an external etcd.
-    if (operation === undefined || operation.needs === 'metadata')
-      throw new RuntimeError('USAGE', 'its version does not support this operation');
-    if (operation.needs !== 'node' && node.facts.meta === undefined)
-      throw new RuntimeError('USAGE', 'it is still starting');
+    if (operation === undefined || operation.needs === 'metadata') throw unsupportedByVersion('operation');
+    if (operation.needs !== 'node' && node.facts.meta === undefined) throw stillStarting();
     try {
       return { output: await (dryRun ? previewOperation : runOperation)(operation, input, { services, caller }) };
     } catch (error) {

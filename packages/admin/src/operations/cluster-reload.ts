@@ -2,6 +2,7 @@
 
 import type { z } from 'zod';
 import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/v2/index.js';
+import { attributedTo } from './node-sentence.js';
 import { type Context, defineOperation } from './operation.js';
 import { ReloadInput, reloadConfiguration } from './reload-configuration.js';
 import { sumOfEffects } from './settings-effects.js';
@@ -67,14 +68,7 @@ async function askAll(
   for (const { node } of answers) unreachable.delete(node);
   const refusals = answers.flatMap(({ node: nodeId, problem }): Item[] => {
     if (problem === undefined) return [];
-    const prefix = `Node ${nodeId}: `;
-    return [
-      {
-        nodeId,
-        status: 'failed',
-        message: problem.detail.startsWith(prefix) ? problem.detail : prefix + problem.detail,
-      },
-    ];
+    return [{ nodeId, status: 'failed', message: attributedTo(nodeId, problem.detail) }];
   });
   const silent = Array.from(
     unreachable,

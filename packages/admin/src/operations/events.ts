@@ -75,7 +75,7 @@ export async function findEvents(
   };
 }
 
-/** The reason of other events is text, as is that of a message that a plug-in has dropped. */
+/** Nodes send a code or a sentence in the same field. Only drops and limits have codes, and a code is one identifier. */
 const hasStableReason = ({ kind, reason }: PeerEvent): boolean =>
   (kind === 'dropped' || kind === 'limit') && /^\w+$/.test(reason);
 

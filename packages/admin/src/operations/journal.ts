@@ -20,6 +20,7 @@ import { plural } from '../peer-queries/status-descriptions.js';
 import { force, previewRemoval, type RemovalRequest } from './departure-guard.js';
 import { itemOperation } from './item-operation.js';
 import { listJournalShards } from './journal-shards.js';
+import { nodeSubject } from './node-sentence.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict, notFound, unavailable, unsafe } from './operation-error.js';
@@ -135,7 +136,7 @@ export const resumeJournalNode = defineOperation({
     const { isInJournal, registration } = (await readNodeRows(await meta())).find(({ id }) => id === node) ?? {};
     if (isInJournal && registration?.roles.includes('journal') === false)
       throw conflict(
-        `Node ${node} runs no journal, so the other nodes would wait for replicas that it cannot store.`,
+        `${nodeSubject(node)} runs no journal, so the other nodes would wait for replicas that it cannot store.`,
         'Restart it first, with journal in --roles. The program meta-only has no journal.',
       );
     if ((await setJournalNodeMode(await meta(), node, 'serves')) === 'unknown') throw unknownNode(node);
@@ -188,7 +189,7 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
   const warnings = await previewRemoval(request, context);
   if (isSpare || request.force) return { segments, warnings };
   throw unsafe(
-    `Node ${node} still holds replicas; run \`nodes delete ${node}\`, which moves them first.`,
+    `${nodeSubject(node)} still holds replicas; run \`nodes delete ${node}\`, which moves them first.`,
     undefined,
     'temporary',
   );
@@ -219,9 +220,9 @@ function holdingsOf(node: number, nodes: readonly JournalNodeUsage[]): JournalNo
 }
 
 const inService = (node: number) =>
-  `Node ${node} is in service; drain it, wait until nothing is left, and stop it first.`;
+  `${nodeSubject(node)} is in service; drain it, wait until nothing is left, and stop it first.`;
 
-const unknownNode = (node: number) => notFound(`Node ${node} is not a journal node; see \`journal nodes\`.`);
+const unknownNode = (node: number) => notFound(`${nodeSubject(node)} is not a journal node; see \`journal nodes\`.`);
 
 function describeSoleReplicas(node: number, shards: number): string {
   const what = shards === 1 ? '1 shard has its only replica' : `${shards} shards have their only replica`;

@@ -120,8 +120,7 @@ export function withDeletion<Fields extends PreviewFields>(
     queuedMessages > 0 && describeQueued(queuedMessages, deletion.isExact),
     delayedMessages > 0 && plural(delayedMessages, 'delayed message'),
   ].filter((part) => part !== false);
-  const sentences =
-    lost.length === 0 ? '' : ` This would delete ${new Intl.ListFormat('en-GB').format(lost)}. ${reason}`;
+  const sentences = lost.length === 0 ? '' : ` ${WOULD_DELETE} ${new Intl.ListFormat('en-GB').format(lost)}. ${reason}`;
   return withCounts({ ...preview, message: preview.message + sentences }, deletion);
 }
 
@@ -139,3 +138,8 @@ export async function withDisconnect<Fields extends PreviewFields>(
 
 export const ON_RECONNECT =
   'An offline client is affected when it reconnects. An ordinary subscription resumes, without those messages, if the rules allow it again.';
+
+const WOULD_DELETE = 'This would delete';
+
+/** Removes the losses from a preview's message. Nodes send them as part of that text. */
+export const withoutLosses = (message: string): string => (message.split(WOULD_DELETE, 1)[0] ?? '').trim();

@@ -11,6 +11,7 @@ import { plural } from '../peer-queries/status-descriptions.js';
 import { force, previewRemoval, type RemovalRequest } from './departure-guard.js';
 import { abandonReplicas } from './journal.js';
 import { assertAllowed, membershipWithLeader } from './membership.js';
+import { nodeSubject } from './node-sentence.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict, notFound } from './operation-error.js';
@@ -35,7 +36,7 @@ export const removeNode = defineOperation({
       leader && 'It would no longer be a metadata member.',
       segments > 0 && `Its ${plural(segments, 'segment replica')} would be re-created from the other nodes.`,
     ];
-    const unreplicated = `Node ${node} has the only replica of ${plural(alone, 'shard')}, which cannot be re-created. Start the node instead if its disk is intact.`;
+    const unreplicated = `${nodeSubject(node)} has the only replica of ${plural(alone, 'shard')}, which cannot be re-created. Start the node instead if its disk is intact.`;
     return {
       message: sentences.filter(Boolean).join(' '),
       wouldDelete: { nodes: 1, segmentReplicas: segments, unreplicatedShards: alone },
@@ -69,7 +70,7 @@ export const removeNode = defineOperation({
           await context.audit(`drained the journal of node ${node}, to remove that node`);
       },
     });
-    if (phase === 'stopping') throw conflict(`Node ${node} is running in the journal: stop it first.`);
+    if (phase === 'stopping') throw conflict(`${nodeSubject(node)} is running in the journal: stop it first.`);
     const result = { removedFromMetadata, replicasLeftToMove };
     if (phase === 'done')
       return { ...result, message: `Node ${node} is removed. Its id cannot be reused.`, done: true, warnings };
@@ -83,7 +84,7 @@ export const removeNode = defineOperation({
 async function planRemoval(request: RemovalRequest, context: Context<'metadata'>) {
   const { nodeId: node } = request;
   const membership = context.config().meta.backend === 'embedded' ? await membershipWithLeader(context) : undefined;
-  const running = `Node ${node} is running: stop it before you remove it.`;
+  const running = `${nodeSubject(node)} is running: stop it before you remove it.`;
   await assertOffline(node, context, running);
   const member = membership?.status.members.find(({ id }) => id === node);
   if (member?.progress !== undefined) throw conflict(running); // it has not registered yet
@@ -92,6 +93,6 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
   const row = (await readNodeRows(meta)).find(({ id }) => id === node);
   if (!member && !journal && !row?.expectation && !row?.settings)
-    throw notFound(`Node ${node} not found; see \`nodes list\`.`);
+    throw notFound(`${nodeSubject(node)} not found; see \`nodes list\`.`);
   return { leader: member && membership?.leader, journal, row, warnings: await previewRemoval(request, context) };
 }

@@ -3,6 +3,7 @@
 import { listJournalNodes } from '@robustmq/journal-engine/client';
 import { readNodeRows } from '@robustmq/roles';
 import { nodeCalls } from './cluster-access.js';
+import { nodeSubject } from './node-sentence.js';
 import type { Services } from './operation.js';
 import { conflict, OperationError } from './operation-error.js';
 
@@ -18,10 +19,14 @@ export async function assertOffline(node: number, services: Services<'metadata'>
 }
 
 export function stillRegistered(node: number): OperationError {
-  return new OperationError('NODE_STILL_REGISTERED', `Node ${node} does not respond, but is still registered.`, {
-    hint: 'If it is down, its registration expires within about 10 seconds. If it is running, stop it first.',
-    retryAfterSeconds: 2,
-  });
+  return new OperationError(
+    'NODE_STILL_REGISTERED',
+    `${nodeSubject(node)} does not respond, but is still registered.`,
+    {
+      hint: 'If it is down, its registration expires within about 10 seconds. If it is running, stop it first.',
+      retryAfterSeconds: 2,
+    },
+  );
 }
 
 async function responds(address: string, node: number, services: Services<'metadata'>): Promise<boolean> {

@@ -4,6 +4,7 @@
 import type { MemberStatus, MembershipStatus } from '@robustmq/meta-raft/client';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
 import { memberStateOf, metadataOf, outagesWithout, quorumOf } from '@robustmq/roles';
+import { nodeSubject } from './node-sentence.js';
 
 export interface Refusal {
   readonly reason: string;
@@ -52,7 +53,7 @@ export function checkRemoval(status: MembershipStatus, member: MemberStatus): Re
   const remaining = votersOf(status).filter(({ id }) => id !== member.id);
   if (remaining.length === 0)
     return {
-      reason: `Node ${member.id} is the only voter, and the metadata would be lost with it.`,
+      reason: `${nodeSubject(member.id)} is the only voter, and the metadata would be lost with it.`,
       advice: 'Add another member first, and wait until `members list` shows it as a voter.',
       unsafe: 'permanent',
     };
@@ -70,7 +71,7 @@ export function checkRemoval(status: MembershipStatus, member: MemberStatus): Re
 export function checkTransfer(status: MembershipStatus, target: MemberStatus): Refusal | undefined {
   if (target.role === 'learner')
     return {
-      reason: `Node ${target.id} is a learner, and only a voter can be the leader.`,
+      reason: `${nodeSubject(target.id)} is a learner, and only a voter can be the leader.`,
       advice: 'It becomes a voter once it is running and has caught up.',
     };
   if (memberStateOf(target, status) === 'healthy') return undefined;
@@ -122,7 +123,7 @@ export function checkAddressChange(status: MembershipStatus, change: AddressChan
   const endpoint = status.members.find((member) => member.id === id)?.progress?.endpoint;
   if (occupant !== undefined || endpoint === undefined) return checkAddressIsFree(status, change);
   return {
-    reason: `Node ${id} is running at ${endpoint} and does not respond at ${address}, so its peers would lose contact with it.`,
+    reason: `${nodeSubject(id)} is running at ${endpoint} and does not respond at ${address}, so its peers would lose contact with it.`,
     advice:
       peers.length === 0
         ? 'Check the address. Restart the node at its new address first.'

@@ -6,6 +6,7 @@ import { describeSources, OVERRIDE_ADVICE } from '@robustmq/roles';
 import * as z from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { closingBridgeQueues, describeClosingQueue } from './bridge-removal.js';
+import { attributedTo } from './node-sentence.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
 import {
@@ -45,7 +46,9 @@ export const reloadConfiguration = defineOperation({
       .catch(asRefusal);
     const { applied, pending, waiting, unconfirmed, failures, ignored, say } = reloaded;
     await audit(`reloaded the configuration of node ${node.config.node_id}`); // also if only some changes were applied
-    const message = [`Node ${node.config.node_id}: ${say}.`, ...disconnected, ...unappliedFilters(node)].join(' ');
+    const message = [attributedTo(node.config.node_id, `${say}.`), ...disconnected, ...unappliedFilters(node)].join(
+      ' ',
+    );
     if (failures.length + ignored.length > 0) throw new OperationError('INVALID_CONFIG', message);
     const restartRequired = [...waiting, ...unconfirmed];
     return { message, applied: [...applied], pending: [...pending], restartRequired, file: node.loaded.file };

@@ -6,6 +6,7 @@ import { assessChanges, type Risk } from '@robustmq/node-runtime/internal';
 import { describeByNode } from '@robustmq/roles';
 import type { z } from 'zod';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { withoutLosses } from './message-deletion.js';
 import type { Context } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
 import { CandidateVerdict, checkCandidate, readIfValid } from './settings-candidate.js';
@@ -82,7 +83,7 @@ export async function previewSettings(
     ...unique(assessments.flatMap(({ kept }) => kept)),
     ...unique(verdicts.flatMap(({ closingQueues }) => closingQueues)),
     ...lost,
-    ...unique(verdicts.map(({ effects }) => effects.message.replace(/ ?This would delete.*/s, '').trim())),
+    ...unique(verdicts.map(({ effects }) => withoutLosses(effects.message))),
     ...(deleted.length > 0 ? [`This would delete ${deleted.map(describeCount).join(', ')}.`] : []),
     ...(restarts.length > 0 ? [`Afterwards, restart ${restarts.join(', and ')}.`] : []),
   ];

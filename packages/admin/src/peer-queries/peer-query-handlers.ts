@@ -3,6 +3,7 @@
 import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
+import { stillStarting, unsupportedByVersion } from '@robustmq/node-runtime/internal';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { EarlierEventKind } from '../api-schemas/index.js';
@@ -40,7 +41,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
   const handlers = handlersOf(node);
   const starts = new SerialQueue();
   return async (query, input) => {
-    if (!(query in handlers)) throw new RuntimeError('USAGE', 'its version does not support this query');
+    if (!(query in handlers)) throw unsupportedByVersion('query');
     const name = query as keyof QueryHandlers; // checked above
     // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
     await starts.run(() => nextTurn(node.clock));
@@ -53,7 +54,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   settings: () => {
     const { sharedSettings } = node.facts;
     const { withheldBridges = [] } = node.settings;
-    if (sharedSettings === undefined) throw new RuntimeError('USAGE', 'it is still starting');
+    if (sharedSettings === undefined) throw stillStarting();
     const { restartRequired, ...state } = sharedSettings.state;
     const pending = node.facts.brokerInstance?.serving?.broker.streams.status.pending?.reason;
     return {

@@ -1,5 +1,6 @@
 // Text shared by the dashboard and the CLI.
 
+import { CLIENT_DISCONNECTED } from '@robustmq/mqtt-broker/internal';
 import { commandOf } from '@robustmq/roles';
 import type { ClientState, PublishResult, Recommendation } from '../api-schemas/v2/index.js';
 import type { BrokerEvent, DeliveryOutcome, PermissionChange } from './peer-query-schemas.js';
@@ -106,7 +107,7 @@ export function describeEvent(event: BrokerEvent): string {
     case 'connected':
       return `${who} connected${from}: ${reason}${times}.`;
     case 'left':
-      return `${who} disconnected${reason === 'it disconnected' ? '' : `: ${reason}`}${times}.`;
+      return `${who} disconnected${reason === CLIENT_DISCONNECTED ? '' : `: ${reason}`}${times}.`;
     case 'closed':
       return `${who} was disconnected by the broker: ${reason}${times}.`;
     case 'taken over':

@@ -1,5 +1,14 @@
 // Why a gRPC connection could not be established.
 
+import { CodedError } from '@robustmq/stdx/coded-error';
+
+/** grpc-js texts for a call that never got a connection, and so cannot have reached a server. */
+export const NEVER_SENT = 'No connection established';
+export const NEVER_PICKED = /waiting for (LB pick|name resolution)/i;
+
+/** Begins the reason for such a call. The commands of earlier releases match these words. */
+export const NO_CONNECTION = 'no connection';
+
 interface ConnectionError {
   readonly kind: 'certificate' | 'plaintext' | 'closed' | 'network';
   readonly reason: string;
@@ -21,4 +30,16 @@ export function isCertificateFailure(details: string): boolean {
   const { kind, reason } = parseConnectionError(details);
   // Node mentions TLS also if a server stops during the handshake.
   return kind === 'certificate' && !reason.includes('socket disconnected');
+}
+
+/** Whether the error was caused by a gRPC call of this process that never got a connection. */
+export function neverConnected(error: Error): boolean {
+  const details = rpcDetailsOf(error);
+  return details.startsWith(NEVER_SENT) || NEVER_PICKED.test(details);
+}
+
+export function rpcDetailsOf({ cause }: Error): string {
+  if (cause instanceof CodedError) return rpcDetailsOf(cause);
+  const { details }: { readonly details?: unknown } = cause ?? {};
+  return typeof details === 'string' ? details : '';
 }

@@ -6,7 +6,7 @@ export { bearerCheck } from './bearer-check.js';
 export { acceptBulkTransfers, BULK_WINDOW_BYTES, http2ServersOf } from './bulk-connections.js';
 export { persistClockSteps } from './clock-step-store.js';
 export { DEFAULT_REQUEST_LIMITS } from './connect-options.js';
-export { isCertificateFailure } from './connection-error.js';
+export { isCertificateFailure, NEVER_SENT, NO_CONNECTION, neverConnected } from './connection-error.js';
 export { FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { LeaseRenewer } from './lease-renewer.js';
 export { condition, unchanged } from './meta-client-interface.js';

@@ -5,16 +5,19 @@
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
 import { META_ERRORS, MetaError, type MetaErrorCode } from '../errors.js';
-import { parseConnectionError } from './connection-error.js';
+import {
+  NEVER_PICKED,
+  NEVER_SENT,
+  NO_CONNECTION,
+  neverConnected,
+  parseConnectionError,
+  rpcDetailsOf,
+} from './connection-error.js';
 import { ETCD_TEXTS } from './etcd-error-texts.js';
 
 const CODE_KEY = 'robustmq-error';
 const NEXT_KEY = 'robustmq-next';
 const MESSAGE_KEY = 'robustmq-message-bin';
-
-/** grpc-js texts for a call that never got a connection, and so cannot have reached a server. */
-const NEVER_SENT = 'No connection established';
-const NEVER_PICKED = /waiting for (LB pick|name resolution)/i;
 
 interface RpcStatus {
   readonly code: status;
@@ -205,7 +208,7 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
  * @internal
  */
 export function rpcErrorMessage({ details }: Pick<ServiceError, 'details'>): string {
-  return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
+  return details.startsWith(NEVER_SENT) ? `${NO_CONNECTION}${connectionErrorDetail(details, 'nodes')}` : details;
 }
 
 function connectionErrorDetail(details: string, backend: Backend): string {
@@ -233,18 +236,11 @@ export class FailoverErrors<Failure extends Error & { readonly code: string; rea
   /** Returns the error to report. It has the `code` and `next` of `error`, which decide whether a retry is safe. */
   record(address: string, error: Failure): Failure {
     if (this.#handshake?.address === address) this.#handshake = undefined;
-    const details = rpcDetailsOf(error);
-    if (!details.startsWith(NEVER_SENT) && !NEVER_PICKED.test(details)) return error;
-    if (parseConnectionError(details).kind !== 'network') this.#handshake = { address, error };
+    if (!neverConnected(error)) return error;
+    if (parseConnectionError(rpcDetailsOf(error)).kind !== 'network') this.#handshake = { address, error };
     const earlier = this.#handshake?.error;
     return earlier?.code === error.code && earlier.next === error.next ? earlier : error;
   }
-}
-
-function rpcDetailsOf({ cause }: Error): string {
-  if (cause instanceof MetaError) return rpcDetailsOf(cause);
-  const { details }: { readonly details?: unknown } = cause ?? {};
-  return typeof details === 'string' ? details : '';
 }
 
 export function isNextStep(value: unknown): value is NextStep {

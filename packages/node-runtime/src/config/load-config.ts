@@ -20,7 +20,13 @@ import { secretOnlyBridges } from './secret-detection.js';
 import { type Assignment, asList, type SettingForm } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
 import { isSharedSetting } from './setting-owners.js';
-import { environmentAssignments, flagAssignments, programAssignments, readFileContents } from './sources.js';
+import {
+  environmentAssignments,
+  FROM_VARIABLE,
+  flagAssignments,
+  programAssignments,
+  readFileContents,
+} from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { matchTableNames } from './table-names.js';
@@ -136,7 +142,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     explainUnknownKey({
       path: settingOfVariable(name),
       value: ignoredValues?.[name],
-      origin: `environment ${name} is ignored`,
+      origin: `${FROM_VARIABLE}${name} is ignored`,
     }),
   );
   const warn = (warning: string): void => void warnings.push(warning);

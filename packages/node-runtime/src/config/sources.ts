@@ -142,7 +142,7 @@ export function isTomlTable(value: unknown): value is Record<string, unknown> {
 export function environmentAssignments(variables: Readonly<Record<string, string>>, warn: Warn): readonly Assignment[] {
   return Object.entries(variables).flatMap(([name, text]) => {
     const path = settingOfVariable(name);
-    const origin = `environment ${name}`;
+    const origin = `${FROM_VARIABLE}${name}`;
     const line = text.replace(/[\r\n]+$/, '');
     if (line === text) return textAssignments(path, text, origin);
     if (KEY_PREFIX_SETTINGS.has(path.at(-1) ?? '')) {
@@ -169,9 +169,9 @@ export function flagAssignments(set: readonly string[], dataPath: string | undef
       );
     }
     const key = flag.slice(0, equals).trim();
-    return textAssignments(splitKey(key), flag.slice(equals + 1).trim(), `flag --set ${key}`);
+    return textAssignments(splitKey(key), flag.slice(equals + 1).trim(), `${FROM_FLAG}--set ${key}`);
   });
-  if (dataPath !== undefined) assignments.push(...textAssignments(['data_path'], dataPath, 'flag --data-path'));
+  if (dataPath !== undefined) assignments.push(...textAssignments(['data_path'], dataPath, `${FROM_FLAG}--data-path`));
   return assignments;
 }
 
@@ -197,3 +197,10 @@ function textAssignments(path: readonly string[], text: string, origin: string):
   assertShallow(origin, table);
   return Array.from(leaves(table, path), (leaf) => ({ ...leaf, origin }));
 }
+
+export const FROM_VARIABLE = 'environment ';
+const FROM_FLAG = 'flag ';
+
+/** Classifies an origin, which LoadedConfig has only as text. */
+export const originKind = (origin: string): 'variable' | 'flag' | 'file' =>
+  origin.startsWith(FROM_VARIABLE) ? 'variable' : origin.startsWith(FROM_FLAG) ? 'flag' : 'file';

@@ -7,6 +7,7 @@ import { isPathSetting } from './path-expansion.js';
 import { allSettings, hasSettings, isTable, namedAs, type Setting } from './schema-key-tree.js';
 import { type Assignment, parseSettingText } from './setting-assignment.js';
 import { existsInForm } from './setting-forms.js';
+import { originKind } from './sources.js';
 import { parseQuantity, publicName, QUANTITIES, unitOf } from './units.js';
 
 /** For these tables, the message lists all settings, because they have only a few. */
@@ -91,8 +92,7 @@ export function explainUnknownKey({ path, value, origin }: Assignment): string {
   const suggestions = nearestSettings(path, candidatesFor(path));
   const [first] = suggestions;
   if (first === undefined) return `${unknown}; \`config print\` lists all settings`;
-  const source = origin.startsWith('environment ') ? 'variable' : origin.startsWith('flag ') ? 'flag' : 'file';
-  const line = lineFor(first, { path, value }, source);
+  const line = lineFor(first, { path, value }, originKind(origin));
   return `${unknown}; did you mean ${suggestions.map(keyOf).join(', or ')}? ${suggestions.length > 1 ? 'For the first, write' : 'Write'} ${line}`;
 }
 

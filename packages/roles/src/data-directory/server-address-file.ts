@@ -12,6 +12,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Config, LoadedConfig } from '@robustmq/node-runtime';
+import { originKind } from '@robustmq/node-runtime/internal';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Disk, directoryHolder } from '@robustmq/wal';
@@ -106,7 +107,7 @@ export function isNamedByDirectory({ given }: LoadedConfig, setting: BindSetting
  * directory was given as a flag and the address was given in another way.
  */
 export function isOnlyFromDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
-  const isFlag = (key: string) => origins.get(key)?.startsWith('flag ') === true;
+  const isFlag = (key: string) => originKind(origins.get(key) ?? '') === 'flag';
   return given.has('data_path') && (!given.has(setting) || (isFlag('data_path') && !isFlag(setting)));
 }
 

@@ -1,8 +1,9 @@
 // Selects the problems in a health report that `status` and the dashboard show first. Pure.
 
 import type { HealthReport } from '@robustmq/node-runtime';
+import { NOT_STARTED as UNSTARTED_CHECK } from '@robustmq/node-runtime/internal';
 
-export const NOT_STARTED = 'not started yet';
+export const NOT_STARTED = UNSTARTED_CHECK.reason;
 
 /** Lists causes before consequences. For example, if the metadata fails, the registration and the shards fail too. */
 const CHECK_ORDER = ['disk', 'dns', 'metadata', 'storage', 'shards'];

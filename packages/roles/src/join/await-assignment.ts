@@ -20,6 +20,7 @@ import {
   readJoinRecord,
   startRpcServer,
 } from '@robustmq/node-runtime';
+import { stillStarting } from '@robustmq/node-runtime/internal';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { Disk } from '@robustmq/wal';
@@ -90,7 +91,7 @@ export async function awaitAssignment(deps: JoinDeps): Promise<void> {
 function listen(standing: () => Standing, { loaded: { config }, tls, log, clock }: JoinDeps): Promise<RpcServer> {
   const { bind, secret, additional_secret: additionalSecret } = config.grpc;
   const refuseWhileStarting = async (): Promise<never> => {
-    throw new RuntimeError('USAGE', 'it is still starting');
+    throw stillStarting();
   };
   const ask = async (query: string) => (query === STANDING_QUERY ? standing() : refuseWhileStarting());
   const services = servicesOf((role) => config.roles.includes(role));

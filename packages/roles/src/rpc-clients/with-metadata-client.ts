@@ -1,4 +1,5 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
+import { neverConnected } from '@robustmq/meta-raft/internal';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
@@ -21,7 +22,7 @@ export async function withMetadata<Result>(
   try {
     return await work(client);
   } catch (error) {
-    if (!(error instanceof CodedError) || !error.message.includes('cannot be reached')) throw error;
+    if (!(error instanceof CodedError) || !neverConnected(error)) throw error;
     const waiting = explainWaiting(config.data_path, await readRunningServer(config.data_path));
     if (waiting !== undefined) throw new RuntimeError('NO_ANSWER', waiting, { cause: error });
     const advice =

@@ -188,11 +188,12 @@ function reconfigurer(
 function withSettingName(error: unknown, { mqtt }: Config): unknown {
   if (!(error instanceof MqttError) || error.code !== 'ADDRESS_IN_USE') return error;
   for (const { name, bind } of enabledListeners(mqtt.listeners).toReversed()) {
-    if (!error.message.includes(` ${formatAddress(bind)}:`)) continue;
+    if (bind.host !== error.bind?.host || bind.port !== error.bind.port) continue;
     return listenError(error.cause ?? error, {
       what: 'the MQTT broker',
       address: bind,
       setting: `mqtt.listeners.${name}.bind`,
+      errno: error.bind.errno,
     });
   }
   return new RuntimeError('PORT_IN_USE', error.message, { cause: error });

@@ -120,8 +120,13 @@ function withSettingName(error: unknown, listeners: readonly KafkaListener[]): u
   if (!(error instanceof MqttError)) return error;
   if (error.code === 'INVALID_OPTION')
     return new RuntimeError('CONFIG_INVALID', `kafka: ${error.message}`, { cause: error });
-  const failed = listeners.findLast(({ port }) => error.message.includes(`:${port}:`));
+  const failed = listeners.findLast(({ port }) => port === error.bind?.port);
   if (error.code !== 'ADDRESS_IN_USE' || failed === undefined) return error;
   const address = { host: failed.host, port: failed.port };
-  return listenError(error.cause ?? error, { what: 'the Kafka listener', address, setting: `${failed.name}.bind` });
+  return listenError(error.cause ?? error, {
+    what: 'the Kafka listener',
+    address,
+    setting: `${failed.name}.bind`,
+    errno: error.bind?.errno,
+  });
 }

@@ -2,6 +2,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
+import { stillStarting } from '@robustmq/node-runtime/internal';
 import type { BrokerSummary, ConnectedClients, NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { STANDING_QUERY } from '../../join/standing.js';
 import { clientCount, runningBroker } from '../../node/broker-instance.js';
@@ -25,7 +26,7 @@ export function localHandlers(
   const { facts } = node;
   return {
     ask: async (query, input) => {
-      if (facts.queries === undefined) throw new RuntimeError('USAGE', 'it is still starting');
+      if (facts.queries === undefined) throw stillStarting();
       return query === STANDING_QUERY ? facts.queries.standing() : facts.queries.ask(query, input);
     },
     coordinateGroup: async (request) => {
