@@ -5,6 +5,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
 import { ClusterNodes, NodeTable } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
 import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
 
 const unasked = () => Promise.reject(new Error('nobody asks'));
@@ -67,4 +68,20 @@ it('waits for unavailable metadata only in the first request', async () => {
   expect((await clientsOf(all)).answers[0]?.total).toBe(7);
   range.mockReturnValue(new Promise(() => {}));
   expect((await clientsOf(all)).answers[0]?.total).toBe(7);
+});
+
+it('a command waits for its first read of the nodes, and fails without it', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const record = { nodeId: 7, incarnation: 'a', roles: ['broker'], version: '1', startedAt: '', addresses: {} };
+  await meta.put('nodes/7', Buffer.from(JSON.stringify(record)));
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
+  const all = new ClusterNodes({ config, tls: undefined, clock }, undefined, new NodeTable({ meta, clock }));
+  const read = meta.range.bind(meta);
+  const range = jest.spyOn(meta, 'range').mockRejectedValue(new Error('no leader'));
+  await expect(all.list()).rejects.toThrow('no leader');
+  range.mockImplementation((...given) => pause(clock, 1_500).then(() => read(...given)));
+  const listed = all.list();
+  await clock.advanceAndSettle(2_000);
+  expect(await listed).toMatchObject([{ nodeId: 7 }]);
 });

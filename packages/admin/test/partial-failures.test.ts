@@ -83,6 +83,23 @@ it('a standby has no sessions, but a stored session exists even if no node has i
   await expectStatus(SESSION_ROUTES, 503);
 });
 
+it('a session is not reported as absent while the metadata does not respond', async () => {
+  const why = async () =>
+    api.call({ method: 'GET', path: '/diagnosis' }, { action: 'receive', clientId: 'x', topic: 'a' });
+  expect((await why()).body.message).toContain('x is not connected and has no session');
+  const get = api.meta.get.bind(api.meta);
+  jest
+    .spyOn(api.meta, 'get')
+    .mockImplementation((key, options) =>
+      String(key).endsWith('/sessions/x') ? Promise.reject(new Error('no leader')) : get(key, options),
+    );
+  await expectStatus(SESSION_ROUTES, 503);
+  expect(await why()).toMatchObject({
+    status: 200,
+    body: { message: expect.stringMatching(/^It is unknown.*metadata/) },
+  });
+});
+
 it('a Kafka group that a retry no longer finds is reported and audited as deleted', async () => {
   const admin = { describe: async () => ({}), delete: async () => ({ refused: 'NOT_FOUND', message: 'it is gone' }) };
   Object.assign(nodes[0]?.facts.brokerInstance ?? {}, { kafkaGroups: { admin } });

@@ -102,9 +102,11 @@ let first: Node;
 function startNode(id: number, settings: readonly string[]): Promise<Node> {
   const ports = ['grpc', 'http', 'mqtt.listeners.tcp', 'mqtt.cluster'].map((name) => `${name}.bind=127.0.0.1:0`);
   const shared = ['advertise_host=127.0.0.1', 'mqtt.cluster.brokers=many', 'mqtt.topics.streams=["orders orders/#"]'];
-  const set = [`node_id=${id}`, ...ports, ...shared, 'mqtt.listeners.ws.bind=off', 'log.level=error', ...settings];
+  const quiet = ['mqtt.listeners.ws.bind=off', 'log.level=error', 'mqtt.cluster.drain_delay=0s'];
+  const set = [`node_id=${id}`, ...ports, ...shared, ...quiet, ...settings];
   const load = () => loadConfig({ dataPath: join(directory, String(id)), set });
   const shutdown = new AbortController();
+  const requested = once(shutdown.signal, 'abort').then(() => shutdown.signal.reason);
   return new Promise((resolve, reject) => {
     const serve = async (node: Node) => {
       const { steps } = node;
@@ -124,7 +126,7 @@ function startNode(id: number, settings: readonly string[]): Promise<Node> {
     const context = {
       environment: readEnvironment({}),
       stopSignal: shutdown.signal,
-      shutdownRequested: () => once(shutdown.signal, 'abort').then(() => shutdown.signal.reason),
+      shutdownRequested: () => requested,
       onHangUp: () => {},
       fail: reject,
       adopt: () => {},

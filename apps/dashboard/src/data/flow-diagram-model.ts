@@ -7,6 +7,7 @@ import type { ClientState, MessageFlow } from './api-types.js';
 import { listedBacklogs } from './backlogs.js';
 import { listen } from './live-stream.js';
 import { link } from './router.js';
+import { mayHoldData } from './unreachable-nodes.js';
 
 /** The latest flow from the live stream, for the filter that the current page requested. */
 export const flow = signal<MessageFlow | undefined>();
@@ -59,6 +60,7 @@ export function diagramOf(flow: MessageFlow): Picture {
     const to = client === null ? moreReceivers.id : (receiverIds.get(client) ?? client);
     return { from: middleOf(path), to, rate, outcome: outcomes.get(client) ?? 'arrives' };
   });
+  const nobody = mayHoldData(flow.unreachableNodes).length > 0 ? 'subscribers unknown' : NO_SUBSCRIBERS;
   return {
     columns: [
       [...publishers, ...(flow.otherPublishers.clientCount > 0 ? [morePublishers] : [])],
@@ -66,7 +68,7 @@ export function diagramOf(flow: MessageFlow): Picture {
       [
         ...receivers,
         ...(flow.otherSubscribers.clientCount > 0 ? [moreReceivers] : []),
-        ...(right.length === 0 ? [noSubscribers] : []),
+        ...(right.length === 0 ? [{ id: nobody, note: '' }] : []),
       ],
     ],
     bands: [
@@ -75,15 +77,13 @@ export function diagramOf(flow: MessageFlow): Picture {
         ? right
         : flow.topics.map(({ topic: path, messagesPerSecond: rate }) => ({
             from: middleOf(path),
-            to: NO_SUBSCRIBERS,
+            to: nobody,
             rate,
             outcome: 'nobody',
           })),
     ],
   };
 }
-
-const noSubscribers: FlowItem = { id: NO_SUBSCRIBERS, note: '' };
 
 const outcomeOf = ({ deliveryState, droppedWhileOffline }: MessageFlow['subscribers'][number]): FlowOutcome =>
   droppedWhileOffline ? 'lost' : OUTCOMES[deliveryState];

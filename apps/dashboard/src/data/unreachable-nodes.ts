@@ -7,7 +7,7 @@ import { overview } from './overview.js';
 const ofResponses = signal<readonly (readonly UnreachableNode[])[]>([]);
 
 /** Lists each node once. A standby refuses queries about clients, but it has none while another broker serves. */
-function mayHoldData(nodes: readonly UnreachableNode[]): UnreachableNode[] {
+export function mayHoldData(nodes: readonly UnreachableNode[]): UnreachableNode[] {
   const known = overview.value?.nodes ?? [];
   const isServed = known.some(({ status, roles }) => status === 'ready' && roles.includes('broker'));
   const isStandby = (id: number) =>

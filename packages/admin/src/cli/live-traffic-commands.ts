@@ -136,12 +136,13 @@ async function trace(
     'a trace that has started ends within an hour',
     start,
   );
-  remark(`waiting for packets of the ${type} ${value}; press Ctrl-C to stop`);
   let cursor: string | undefined;
-  while (systemClock.wallTime() < Date.parse(expiresAt)) {
+  for (let isFirst = true; systemClock.wallTime() < Date.parse(expiresAt); isFirst = false) {
     const input = { traceId, cursor, limit: TRACE_PAGE_ITEMS };
     const page = await untilStopped(stop, () => client.call(listTraceEntries, input));
     if (page === undefined) break;
+    // After the first page, which names the nodes that do not respond.
+    if (isFirst) remark(`waiting for packets of the ${type} ${value}; press Ctrl-C to stop`);
     for (const entry of page.items) item(withV1Fields(entry, toV1TraceEntry(entry)), formatTraceEntry(entry, times));
     cursor = page.nextCursor;
     if (page.items.length < TRACE_PAGE_ITEMS) await pause(systemClock, POLL_INTERVAL_MS, stop);

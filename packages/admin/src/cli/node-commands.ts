@@ -17,10 +17,6 @@ const POLL_MS = 1_000;
 export const asLine = (sentence: string): string =>
   sentence.charAt(0).toLowerCase() + sentence.slice(1).replace(/\.$/, '');
 
-export const asUnreachable = (missing: readonly { readonly node: number; readonly reason: string }[]) => ({
-  unreachableNodes: missing.map(({ node, reason }) => ({ nodeId: node, reason })),
-});
-
 /** Gives the errors about a node the form of asLine(). */
 export const withErrorLines = (commands: readonly AdminCommand[]): AdminCommand[] =>
   commands.map((command) => ({

@@ -53,7 +53,7 @@ export const shareGroupCommands: readonly AdminCommand[] = [
     run: async ({ group }, context) => {
       const groups = await fetchGroups(group, context);
       if (groups.length === 0 && context.client.isPartial)
-        throw new RuntimeError('NO_ANSWER', `it is unknown whether the share group ${JSON.stringify(group)} exists`);
+        throw new RuntimeError('USAGE', `it is unknown whether the share group ${JSON.stringify(group)} exists`);
       if (groups.length === 0)
         throw new RuntimeError('USAGE', `no share group ${JSON.stringify(group)} was found; groups list has the names`);
       context.result(groups, groups.flatMap((one) => ['', ...describeGroup(one)]).slice(1));

@@ -20,8 +20,6 @@ const ATTEMPTS_MAX = 4;
 const RETRY_MS = 250;
 /** The number of similar ids that each node returns per search. */
 const CANDIDATES_MAX = 200;
-/** The reason that a node gives for an unknown query starts with these words in all versions. */
-const TOO_OLD = 'its version';
 const LISTED_MAX = 20;
 
 const RewindRequest = z.strictObject({
@@ -87,9 +85,8 @@ async function rewindAtOwner(request: Input<'rewind client'>, context: Context<'
       const asked = await cluster.query('rewind client', request, node);
       const [result] = asked.answers;
       if (result === undefined) {
-        const reason = asked.missing.find((one) => one.node === node)?.reason ?? 'it has stopped';
-        if (reason.startsWith(TOO_OLD))
-          throw cannot(`${name} is on node ${node}, whose version cannot rewind a client`);
+        const { reason = 'it has stopped', failure } = asked.missing.find((one) => one.node === node) ?? {};
+        if (failure === 'unsupported') throw cannot(`${name} is on node ${node}, whose version cannot rewind a client`);
         const effect = request.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
         throw new OperationError('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
       }

@@ -7,6 +7,7 @@
 // However, a healthy but busy node may time out on a large query such as a client list. So the node is sent a status
 // query immediately. If it responds, only the slow query is skipped.
 
+import { NodeCallError } from '@robustmq/node-runtime/internal';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import {
   type ClusterNodes,
@@ -89,8 +90,10 @@ export class PeerQueryFanOut {
         answers.push({ ...checked, node });
       } catch (error) {
         const reason = errorMessage(error);
-        const hasStopped = !nodes.isRegistered(node) && reason.includes('ECONNREFUSED');
-        if (!hasStopped) failed.push({ node, reason });
+        const failure = error instanceof NodeCallError ? error.failure : undefined;
+        // gRPC has the system's error code only in its text. A host that is cut off is also `unreachable`.
+        const hasStopped = !nodes.isRegistered(node) && failure === 'unreachable' && reason.includes('ECONNREFUSED');
+        if (!hasStopped) failed.push({ node, reason, ...(failure === 'unsupported' && { failure }) });
       }
     });
     await Promise.all(requests);

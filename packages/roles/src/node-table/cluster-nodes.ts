@@ -10,6 +10,8 @@ import type { NodeTable } from './node-table.js';
 export interface MissingNode {
   readonly node: number;
   readonly reason: string;
+  /** Set if the node's version does not know the query. */
+  readonly failure?: 'unsupported';
 }
 
 export interface ClusterResponses<Answer> {
