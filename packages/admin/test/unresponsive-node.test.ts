@@ -58,7 +58,7 @@ const READ_CLIENTS = [
   'why held-online publish held/offline',
   'why held-online subscribe held/offline',
 ];
-/** These read the metadata, the storage or node 1, so their output must not change. */
+/** These read the metadata, the storage or node 1, so their output changes only if they name node 2. */
 const READ_SHARED = [
   'acls list',
   'audit',
@@ -245,6 +245,7 @@ const CLAIMS_ABSENCE = /^(no|there is no) (?!.*nodes that responded)|has no sess
 
 it('no command reports as absent what an unresponsive node holds', async () => {
   using _ = silenceNode2();
+  const shared = await runAll(READ_SHARED); // first, because a trace adds to the audit log
   for (const [line, { lines, failed }] of await runAll(READ_CLIENTS)) {
     const claims = lines.filter((text) => CLAIMS_ABSENCE.test(text) && !/^no (streams|configuration)/.test(text));
     expect({ line, first: lines[0], claims, failed }).toEqual({
@@ -254,7 +255,7 @@ it('no command reports as absent what an unresponsive node holds', async () => {
       failed: /^clients show|^groups show other/.test(line), // a partial result is no error, but an unknown item is
     });
   }
-  for (const [line, { lines, stdout, failed }] of await runAll(READ_SHARED)) {
+  for (const [line, { lines, stdout, failed }] of shared) {
     const before = healthy.commands.get(line);
     if (line === 'status') expect(failed).toBe(false);
     else if (!NAMES_NODE_2.test(lines[0] ?? ''))

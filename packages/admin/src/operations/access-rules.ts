@@ -4,7 +4,13 @@ import { AccessStore } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
-import { describePermission, describePermissionChanges, plural } from '../peer-queries/status-descriptions.js';
+import { unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
+import {
+  describeMissing,
+  describePermission,
+  describePermissionChanges,
+  plural,
+} from '../peer-queries/status-descriptions.js';
 import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
 import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
@@ -178,8 +184,12 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
   const gained = changesOf('gained');
   const permissionChanges = [...lost.slice(0, CHANGES_MAX), ...gained.slice(0, CHANGES_MAX)];
   const beyond = answers.reduce((sum, response) => sum + response.more, 0);
+  const unanswered = unsearchedNodes({ answers, missing });
   const preview = {
-    message: describePermissionChanges({ lost: lost.length, gained: gained.length, beyond }),
+    message:
+      permissionChanges.length === 0 && unanswered.length > 0
+        ? `It is unknown whether a client would be affected.${describeMissing(unanswered)}`
+        : describePermissionChanges({ lost: lost.length, gained: gained.length, beyond }),
     wouldDelete: {},
     warnings: await warningsOf(set, context),
     permissionChanges,
