@@ -167,8 +167,12 @@ async function run(line: string): Promise<{ lines: string[]; stdout: string; fai
   );
 }
 
-const runAll = async (commands: readonly string[]) =>
-  new Map(await Promise.all(commands.map(async (line) => [line, await run(line)] as const)));
+/** One at a time, because a burst would make the other node miss its deadlines too. */
+async function runAll(commands: readonly string[]) {
+  const results = new Map<string, Awaited<ReturnType<typeof run>>>();
+  for (const line of commands) results.set(line, await run(line));
+  return results;
+}
 
 /** The queries for node 2 go to a port that never responds. */
 function silenceNode2(): Disposable {
@@ -189,7 +193,8 @@ const INPUTS: Readonly<Record<string, object>> = {
 async function getAll(): Promise<Map<string, { status: number; body: string }>> {
   const authorization = `Bearer ${await readFile(join(directory, 'token'), 'utf8')}`;
   const reads = Object.entries(OPERATIONS).filter(([, { method, needs }]) => method === 'GET' && needs !== 'metadata');
-  const responses = reads.map(async ([name, operation]) => {
+  const responses = new Map<string, { status: number; body: string }>();
+  for (const [name, operation] of reads) {
     const ids = { clientId: 'held-offline', topic: 'held/offline', nodeId: 2 };
     const inPath = Array.from(operation.path.matchAll(/{(\w+)}/g), ([, field = '']) => [
       field,
@@ -202,9 +207,9 @@ async function getAll(): Promise<Map<string, { status: number; body: string }>> 
       if (response.status === 429) response = await get(); // the rate limit of the API
       return response.status !== 429;
     });
-    return [name, { status: response.status, body: await response.text() }] as const;
-  });
-  return new Map(await Promise.all(responses));
+    responses.set(name, { status: response.status, body: await response.text() });
+  }
+  return responses;
 }
 
 let healthy: { commands: Awaited<ReturnType<typeof runAll>>; routes: Awaited<ReturnType<typeof getAll>> };
@@ -222,9 +227,10 @@ beforeAll(async () => {
   await eventually(async () => expect((await run('clients list --offline')).stdout).toContain('held-offline'));
   for (const line of ['publish held/offline 1 --retain', 'publish orders/1 1']) await run(line);
   await eventually(async () => expect((await run('queues dead-letters jobs')).failed).toBe(false));
-  const commands = new Map<string, Awaited<ReturnType<typeof run>>>();
-  for (const line of READ_SHARED) commands.set(line, await run(line));
-  healthy = { commands, routes: await getAll() };
+  await eventually(async () => {
+    healthy = { commands: await runAll(READ_SHARED), routes: await getAll() };
+    expect(JSON.stringify([...healthy.commands, ...healthy.routes])).not.toMatch(/did not respond|no response within/);
+  });
 }, 120_000);
 
 afterAll(async () => {

@@ -15,9 +15,14 @@ export function mayHoldData(nodes: readonly UnreachableNode[]): UnreachableNode[
   return [...new Map(nodes.map((node) => [node.nodeId, node])).values()].filter(({ nodeId }) => !isStandby(nodeId));
 }
 
-export const unreachableNodes = computed(() =>
-  mayHoldData([...(overview.value?.unreachableNodes ?? []), ...ofResponses.value.flat()]),
-);
+/** The overview covers the live parts of a page. It also asks the nodes that have no clients. */
+function brokersOfOverview(): UnreachableNode[] {
+  const { nodes = [], unreachableNodes: all = [] } = overview.value ?? {};
+  const others = nodes.filter(({ roles }) => roles.length > 0 && !roles.includes('broker'));
+  return all.filter(({ nodeId }) => !others.some((other) => other.nodeId === nodeId));
+}
+
+export const unreachableNodes = computed(() => mayHoldData([...brokersOfOverview(), ...ofResponses.value.flat()]));
 
 /** Counts the unreachable nodes of a response for as long as it is shown. */
 export function useUnreachableNodesOf(response: unknown): void {
