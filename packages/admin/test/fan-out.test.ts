@@ -3,6 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
+import { unsupportedByVersion } from '@robustmq/node-runtime/internal';
 import { ClusterNodes, NodeTable } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -84,4 +85,11 @@ it('a command waits for its first read of the nodes, and fails without it', asyn
   const listed = all.list();
   await clock.advanceAndSettle(2_000);
   expect(await listed).toMatchObject([{ nodeId: 7 }]);
+});
+
+it('says with a code that the version of a node lacks a query', async () => {
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
+  const earlier = { ...own, clients: () => Promise.reject(unsupportedByVersion('query')) };
+  const { missing } = await clientsOf(new ClusterNodes({ config, tls: undefined, clock: new ManualClock() }, earlier));
+  expect(missing).toMatchObject([{ node: 1, failure: 'unsupported' }]);
 });
