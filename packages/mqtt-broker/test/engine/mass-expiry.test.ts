@@ -75,6 +75,14 @@ it('A bounded number of delayed wills are published at once, and a returning cli
   expect(watcher.received).toHaveLength(NAMES.length + 1);
 });
 
+it('All delayed wills are published although the metadata service accepts no write', async () => {
+  const watcher = await watch();
+  await loseFleet(delayedWill);
+  await becomeDue(8000);
+  for (let turn = 0; turn < 5; turn++) await run.clock.advanceAndSettle(100).then(settle);
+  expect(watcher.received).toHaveLength(NAMES.length);
+});
+
 it('A delayed will that has waited for others does not replace a newer retained message', async () => {
   const watcher = await watch();
   await loseFleet(delayedWill);

@@ -23,6 +23,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { rebased, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
 import type { ClientIdentity } from '../../access/authorizer.js';
@@ -139,7 +140,8 @@ export class WillPublisher {
       session.willTimer = undefined;
       if (this.#delayed.isFull) this.#markWaiting(session, 0);
       this.#delayed.run(session, async () => {
-        if ((await this.publish(session, onDone)) === 'gone') await onDone();
+        // The record write paces the wills, but they need no metadata, so its outage must not stop them.
+        if ((await this.publish(session, onDone)) === 'gone') await waitAtMost(clock, BLOCKING_MS_MAX, onDone());
       });
     };
     session.willTimer = clock.setTimer(dueMs - clock.now(), () => {
