@@ -119,13 +119,13 @@ export const queueCommands: readonly AdminCommand[] = [
       const keyCell = (text: string) => (hasKeys ? [escapeLineBreaks(text)] : []);
       const rows = page.items.map((one) => [
         one.id,
-        ...keyCell(one.idempotencyKey ?? '-'),
         one.topic,
         String(one.attempts),
         timeText(one.failedAt),
         escapeLineBreaks(one.reason),
+        ...keyCell(one.idempotencyKey ?? '-'), // last, so that the other columns do not move
       ]);
-      result(page, table(['ID', ...keyCell('KEY'), 'TOPIC', 'ATTEMPTS', 'FAILED', 'REASON'], rows));
+      result(page, table(['ID', 'TOPIC', 'ATTEMPTS', 'FAILED', 'REASON', ...keyCell('KEY')], rows));
       for (const text of pageRemarks(page, 'dead letters', topicFilter)) remark(text);
     },
   }),
