@@ -26,6 +26,7 @@ import { httpRequest } from '../src/api-schemas/v2/index.js';
 import { nameOf } from '../src/cli-parser/help-sections.js';
 import { answerQueries, startHttp } from '../src/http-api/http-server.js';
 import { OPERATIONS } from '../src/operations/operation-table.js';
+import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
 import { commandTable, runCommand } from './command-runner.js';
 
 /** These read what node 2 holds. */
@@ -288,3 +289,15 @@ it('no route omits what an unresponsive node holds without naming the node', asy
     );
   expect(JSON.parse(routes.get('getDiagnosis')?.body ?? '').message).toMatch(NAMES_NODE_2);
 }, 120_000);
+
+it('why gives the answer of a responding node for a client whose share group does not match the topic', async () => {
+  await subscriber(first, 'local', '$share/local-group/local/#');
+  using _ = silenceNode2();
+  expect((await run('why local receive other')).stdout).toContain('local has no subscription to other');
+});
+
+it('why does not conclude from the lack of events that a client has not tried to connect, if a broker is offline', async () => {
+  const offline = [{ node: 3, roles: ['broker'], since: '2027-01-01T00:00:00.000Z' }];
+  using _ = jest.spyOn(PeerQueryFanOut.prototype, 'offlineBrokers').mockResolvedValue(offline as never);
+  expect((await run('why stranger connect')).stdout).toMatch(/^It is unknown whether stranger has tried.*Node 3/);
+});

@@ -73,10 +73,7 @@ export async function findDiscards(
   const read = async () => new DeletionStore(await meta()).list('all');
   const records = read().catch(() => undefined);
   if ((await waitAtMost(clock, DIAGNOSIS.waitMs, records)) === 'late') return undefined;
-  const isWanted = (name: string): boolean => {
-    const [, filter] = /^\$share\/[^/]+\/(.+)$/s.exec(name) ?? [];
-    return name === shortText(client ?? '') || (filter !== undefined && topicMatches(filter, topic));
-  };
+  const isWanted = (name: string): boolean => name === shortText(client ?? '') || groupMatches(name, topic);
   return (await records)
     ?.flatMap((record) => record.queues.filter(({ name }) => isWanted(name)).map((queue) => fromQueue(record, queue)))
     .sort((one, other) => other.detectedAt.localeCompare(one.detectedAt))
@@ -158,3 +155,9 @@ function fromLostRange(lost: LostRange): DataLoss {
 }
 
 export const lossOperations = { listLosses, confirmLosses };
+
+/** Whether `name` is a share group whose filter matches the topic. */
+export function groupMatches(name: string, topic: string): boolean {
+  const [, filter] = /^\$share\/[^/]+\/(.+)$/s.exec(name) ?? [];
+  return filter !== undefined && topicMatches(filter, topic);
+}

@@ -22,7 +22,7 @@ import {
   withProgramName,
 } from '../peer-queries/status-descriptions.js';
 import { type ClientLookup, type FoundClient, findClient, whySessionMayExist } from './clients.js';
-import { findDiscards } from './data-losses.js';
+import { findDiscards, groupMatches } from './data-losses.js';
 import { findEvents } from './events.js';
 import { type Context, defineOperation } from './operation.js';
 import { invalidField, noBrokerAnswered } from './operation-error.js';
@@ -246,14 +246,18 @@ async function explainNoConnection(
       recommendations: [{ message: 'Check that the client application is running: it has not tried to reconnect.' }],
     };
   }
-  if (refused === undefined)
+  if (refused === undefined) {
+    const offline = (await cluster.offlineBrokers()).map(({ node }) => ({ node, reason: 'it is offline' }));
+    if (offline.length > 0) return inconclusive(unknownWhether(`${client} has tried to connect`, offline), checks);
+    const since = found === undefined ? '' : ' recently';
     return {
-      message: `The events show no rejection of ${client}: it has not tried to connect, or did not reach a node.`,
+      message: `The events show no rejection of ${client}: it has not tried to connect${since}, or did not reach a node.`,
       checks,
       recommendations: [
         { message: 'Check that it uses the address and port of a listener.', command: 'robust-server status' },
       ],
     };
+  }
   return {
     message: `The last connection attempt of ${client} was refused: ${refused.details}.`,
     checks: [...checks, failed('Login', refused.message)],
@@ -396,7 +400,8 @@ async function explainNoMessages(
     receivers.find((one) => one.client === client && one.group === undefined) ??
     receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
   // The session's node may have missed only this query. A share group may be reported by another node.
-  if (own === undefined && unanswered.some(({ node }) => node === lookup.node || shared.length > 0))
+  const mayBeShared = shared.some((name) => groupMatches(name, topic));
+  if (own === undefined && unanswered.some(({ node }) => node === lookup.node || mayBeShared))
     return inconclusive(unknownWhether(`${client} receives ${topic}`, unanswered));
   if (own === undefined)
     return (await explainClosedQueue(request, receivers, cluster)) ?? explainNoSubscription(request, found, cluster);
