@@ -247,6 +247,13 @@ it('knows every command', () => {
   expect(names.filter((name) => !lines.some((line) => `${line} `.startsWith(`${name} `)))).toEqual([]);
 });
 
+// Before node 2 falls silent, after which it is skipped for a while.
+it('why does not conclude from the lack of events that a client has not tried to connect, if a broker is offline', async () => {
+  const offline = [{ node: 3, roles: ['broker'], since: '2027-01-01T00:00:00.000Z' }];
+  using _ = jest.spyOn(PeerQueryFanOut.prototype, 'offlineBrokers').mockResolvedValue(offline as never);
+  expect((await run('why stranger connect')).stdout).toMatch(/^It is unknown whether stranger has tried.*Node 3/);
+});
+
 const NAMES_NODE_2 = /^(?=.*\bnode 2 did not respond)(?=.*\bunknown\b)/i;
 const CLAIMS_ABSENCE = /^(no|there is no) (?!.*nodes that responded)|has no session|has not tried/i;
 
@@ -294,10 +301,4 @@ it('why gives the answer of a responding node for a client whose share group doe
   await subscriber(first, 'local', '$share/local-group/local/#');
   using _ = silenceNode2();
   expect((await run('why local receive other')).stdout).toContain('local has no subscription to other');
-});
-
-it('why does not conclude from the lack of events that a client has not tried to connect, if a broker is offline', async () => {
-  const offline = [{ node: 3, roles: ['broker'], since: '2027-01-01T00:00:00.000Z' }];
-  using _ = jest.spyOn(PeerQueryFanOut.prototype, 'offlineBrokers').mockResolvedValue(offline as never);
-  expect((await run('why stranger connect')).stdout).toMatch(/^It is unknown whether stranger has tried.*Node 3/);
 });
