@@ -22,6 +22,18 @@ function manualPages(root) {
 export const pendingChangesets = (root) =>
   readdirSync(join(root, '.changeset')).filter((file) => file.endsWith('.md') && file !== 'README.md');
 
+/**
+ * Returns the release that users upgrade from. Until a changeset is added, the sources are the last release itself.
+ * The version is the changelog's, because the recorded commit precedes the one that has set it.
+ */
+export function previousRelease(root) {
+  const read = (path) => readFileSync(join(root, path), 'utf8');
+  const [last, beforeLast] = read('CHANGELOG.md').match(/(?<=^## )\d.*/gm);
+  const [file, version] =
+    pendingChangesets(root).length > 0 ? ['last-release', last] : ['release-before-last', beforeLast];
+  return { commit: read(`tests/e2e/${file}.txt`).trim(), version };
+}
+
 /** What decides whether to upgrade comes first. */
 const HEADINGS = ['Highlights', 'Security', 'Message loss', 'Added', 'Changed', 'Fixed'];
 

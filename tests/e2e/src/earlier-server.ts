@@ -1,21 +1,18 @@
 // Helpers for rolling upgrades: the server of an earlier release, and the wait between two nodes.
 
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { until } from './eventually.js';
 
-const commitIn = (file: string): string => readFileSync(new URL(`../${file}`, import.meta.url), 'utf8').trim();
-
 /** The commit of the last release, as `npm run release` records it. */
-export const LAST_RELEASE = commitIn('last-release.txt');
+export const LAST_RELEASE = readFileSync(new URL('../last-release.txt', import.meta.url), 'utf8').trim();
 
-const hasChangesets = readdirSync(new URL('../../../.changeset', import.meta.url)).some(
-  (file) => file.endsWith('.md') && file !== 'README.md',
-);
+const root = new URL('../../../', import.meta.url);
+const { previousRelease } = await import(new URL('scripts/distribution/versioning.mjs', root).href);
 
-/** The release that users upgrade from. Until a changeset is added, the sources are the last release itself. */
-export const PREVIOUS_RELEASE = hasChangesets ? LAST_RELEASE : commitIn('release-before-last.txt');
+/** The commit of the release that users upgrade from. */
+export const PREVIOUS_RELEASE: string = previousRelease(fileURLToPath(root)).commit;
 
 /** Builds the release once. If build-earlier.mjs cannot, reports why the test is skipped and returns undefined. */
 export function launcherOf(commit: string): string | undefined {

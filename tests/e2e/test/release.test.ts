@@ -39,6 +39,18 @@ it('the notes omit a heading that no changeset uses', () => {
   expect(runVersioning('releaseNotes', root).stdout).toBe('### Fixed\n\n- A leak.\n\n');
 });
 
+it('the previous release is the last one only once a changeset is pending', async () => {
+  const { previousRelease } = await import(join(repositoryRoot, 'scripts/distribution/versioning.mjs'));
+  const root = join(copy, 'released');
+  for (const folder of ['.changeset', 'tests/e2e']) mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(join(root, 'CHANGELOG.md'), '# Changelog\n\n## 2.0.0\n\n### Fixed\n\n## 1.0.0\n');
+  writeFileSync(join(root, 'tests/e2e/last-release.txt'), 'second\n');
+  writeFileSync(join(root, 'tests/e2e/release-before-last.txt'), 'first\n');
+  expect(previousRelease(root)).toEqual({ commit: 'first', version: '1.0.0' });
+  writeChangeset(root, 'fix', '- Fixed: A leak.');
+  expect(previousRelease(root)).toEqual({ commit: 'second', version: '2.0.0' });
+});
+
 it('changesets become the next version in every file that names it, and a section of the changelog', () => {
   const named = ['*package.json', 'README.md', 'docs/*.md', 'packaging/helm', '*/broker-version.ts', '*/api-report.md'];
   const files = inRepository('git', 'ls-files', '--', ...named)

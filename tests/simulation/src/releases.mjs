@@ -4,6 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { previousRelease } from '../../../scripts/distribution/versioning.mjs';
 import { bundleApp, bundleClient, bundlePlantedServer } from './bundle.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -11,8 +12,8 @@ const NOT_AVAILABLE = 77;
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
 /**
- * Returns the built server, with the last release as the previous one. It is copied to `folder` unless it is there,
- * because a build may replace it during a long run.
+ * Returns the built server, and the release that users upgrade from. The server is copied to `folder` unless it is
+ * there, because a build may replace it during a long run.
  */
 export async function builtReleases(folder, { rebuilds }) {
   const bundle = join(folder, 'robust-server.mjs');
@@ -22,11 +23,12 @@ export async function builtReleases(folder, { rebuilds }) {
     copyFileSync(join(root, 'apps/robust-server/dist/robust-server.mjs'), bundle);
   }
   const metaOnly = await bundleApp('meta-only', { outfile: join(folder, 'meta-only.mjs'), version });
-  const previous = earlier(readFileSync(join(root, 'tests/e2e/last-release.txt'), 'utf8').trim());
-  if (previous === undefined) process.stderr.write('skipped: nodes of the last release\n');
+  const recorded = previousRelease(root);
+  const previous = earlier(recorded.commit);
+  if (previous === undefined) process.stderr.write('skipped: nodes of the previous release\n');
   return {
     release: { version, isEarlier: false, bundle, metaOnly },
-    previous: previous && { ...previous, version }, // the recorded commit precedes the one that has set the version
+    previous: previous && { ...previous, version: recorded.version },
     client: await bundleClient(folder),
     beforeStoredSettings: earlier('323a410b'),
   };
