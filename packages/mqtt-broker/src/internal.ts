@@ -5,7 +5,7 @@ export type { LoginClaims, PendingInput, PreviousRules } from './access/auth-opt
 export { checkBan } from './access/ban-record-codec.js';
 export { DUMMY_HASH } from './access/password-hash.js';
 export type { AccessDifferences } from './access/peer-access.js';
-export { originOfRefusal } from './access/refusal-reasons.js';
+export { originOfRefusal, type RefusalOrigin } from './access/refusal-reasons.js';
 export { DUMMY_VERIFIER } from './access/scram-verifier.js';
 export { installPlugins } from './api/aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './api/aedes/plugin-context.js';

@@ -11,8 +11,11 @@ export const naming = (plugin: string | undefined, message: string): string =>
 
 const AUTHORIZERS = ['authorizePublish', 'authorizeSubscribe', 'authorizeForward'] as const;
 
-type RefusalOrigin =
-  | { readonly kind: 'plugin'; readonly handler: (typeof AUTHORIZERS)[number] | undefined }
+export type RefusalOrigin =
+  | {
+      readonly kind: 'plugin';
+      readonly handler: 'authorizePublish' | 'authorizeSubscribe' | 'authorizeForward' | undefined;
+    }
   | { readonly kind: 'invalidLoginPermissions' | 'loginRule' | 'other' };
 
 export function originOfRefusal(reason = ''): RefusalOrigin {
