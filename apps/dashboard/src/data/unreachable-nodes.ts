@@ -22,7 +22,13 @@ function brokersOfOverview(): UnreachableNode[] {
   return all.filter(({ nodeId }) => !others.some((other) => other.nodeId === nodeId));
 }
 
-export const unreachableNodes = computed(() => mayHoldData([...brokersOfOverview(), ...ofResponses.value.flat()]));
+/** The other brokers take over the sessions of a node whose registration has expired. Only its events are missing. */
+const isOffline = ({ nodeId }: UnreachableNode): boolean =>
+  overview.value?.nodes.some((node) => node.nodeId === nodeId && node.unreachableSince !== undefined) === true;
+
+export const unreachableNodes = computed(() =>
+  mayHoldData([...brokersOfOverview(), ...ofResponses.value.flat().filter((node) => !isOffline(node))]),
+);
 
 /** Counts the unreachable nodes of a response for as long as it is shown. */
 export function useUnreachableNodesOf(response: unknown): void {

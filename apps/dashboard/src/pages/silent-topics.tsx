@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
+import { withHost } from '../components/node-name.js';
 import { NameLink } from '../components/truncated-name.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { SilentTopicList } from '../data/api-types.js';
@@ -86,6 +87,9 @@ export function TopicSilence({ name }: { name: string }): JSX.Element | null {
 
 export function SilentTopics(): JSX.Element {
   const { data, error, button } = useSilentTopics();
+  const unreachable = (data?.unreachableNodes ?? []).map(
+    ({ nodeId, reason }) => `Node ${withHost(nodeId)} did not respond: ${reason}`,
+  );
   return (
     <div class="silence">
       <h1>{data?.message ?? 'Silent topics'}</h1>
@@ -129,7 +133,7 @@ export function SilentTopics(): JSX.Element {
           ))}
         </section>
       )}
-      {data?.notes.map((note) => (
+      {[...unreachable, ...(data?.notes ?? [])].map((note) => (
         <p key={note} class="after">
           {note}
         </p>

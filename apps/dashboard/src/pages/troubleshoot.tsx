@@ -1,6 +1,5 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Absence } from '../components/absence.js';
 import { CopyButton, ServerCommand, withServerFlags } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
 import { describeUnreachable } from '../components/node-name.js';
@@ -11,7 +10,7 @@ import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { recentEvents } from '../data/recent-events-store.js';
 import { link, navigate, route } from '../data/router.js';
-import { useUnreachableNodesOf } from '../data/unreachable-nodes.js';
+import { mayHoldData, useUnreachableNodesOf } from '../data/unreachable-nodes.js';
 import { clockTime } from '../format.js';
 import { EventTable } from './events.js';
 import { LossTable } from './losses.js';
@@ -145,7 +144,9 @@ function DiagnosisView({ question }: { question: Query }): JSX.Element | null {
               <EventLog events={result.recentEvents} />
             ) : (
               <p>
-                <Absence of="recent events">{nothingSince(result.eventHistoryCompleteSince, checkedMs)}</Absence>
+                {mayHoldData(result.unreachableNodes).length > 0
+                  ? `It is unknown whether there are recent events. ${describeUnreachable(result.unreachableNodes)}`
+                  : nothingSince(result.eventHistoryCompleteSince, checkedMs)}
               </p>
             )}
           </div>

@@ -36,7 +36,7 @@ export class DryRunEnded extends Error {
 const HELD: Readonly<Record<string, string>> = {
   clients: 'clients and sessions',
   configs: 'settings',
-  diagnosis: 'clients, sessions and events',
+  diagnosis: 'state and events',
   events: 'events',
   'live-messages': 'messages',
   publish: 'subscribers',

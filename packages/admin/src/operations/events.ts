@@ -60,7 +60,7 @@ export async function findEvents(
     .slice(0, query.limit);
   const queried = new Set([...answers, ...missing].map(({ node }) => node));
   const notQueried = offline.flatMap(({ node, since }) =>
-    queried.has(node) ? [] : [{ node, reason: `it has been offline since ${since}, so its events are not known` }],
+    queried.has(node) ? [] : [{ node, reason: `it has been offline since ${since}` }],
   );
   const oldestMs = Math.min(...newest.map(({ event }) => event.atMs));
   // Nodes of earlier versions do not report how far back their events go.
