@@ -100,6 +100,16 @@ it('a session is not reported as absent while the metadata does not respond', as
   });
 });
 
+it('why does not deny a subscription of a session that no node routes yet, as during a takeover', async () => {
+  await (await api.broker.connect({ clientId: 'x' })).subscribe('a/#');
+  jest.spyOn(Object.getPrototypeOf(api.broker.broker.admin), 'receivers').mockReturnValue({ receivers: [], more: 0 });
+  const { body } = await api.call(
+    { method: 'GET', path: '/diagnosis' },
+    { action: 'receive', clientId: 'x', topic: 'a/1' },
+  );
+  expect(body.message).toMatch(/^It is unknown whether x receives a\/1. It has the subscription a\/#/);
+});
+
 it('a Kafka group that a retry no longer finds is reported and audited as deleted', async () => {
   const admin = { describe: async () => ({}), delete: async () => ({ refused: 'NOT_FOUND', message: 'it is gone' }) };
   Object.assign(nodes[0]?.facts.brokerInstance ?? {}, { kafkaGroups: { admin } });

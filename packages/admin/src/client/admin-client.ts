@@ -57,7 +57,8 @@ export class AdminClient {
   readonly #terminal: Pick<Terminal, 'confirm' | 'remark'>;
   readonly #isDryRun: boolean;
   #connected: Promise<Transport> | undefined;
-  readonly #unreachable = new Set<number>();
+  /** The reasons by node. */
+  readonly #unreachable = new Map<number, string>();
 
   constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm' | 'remark'>, isDryRun: boolean) {
     this.#isDryRun = isDryRun;
@@ -67,14 +68,14 @@ export class AdminClient {
 
   /** Whether a response has lacked a node, so that an empty result proves no absence. */
   get isPartial(): boolean {
-    return this.#unreachable.size > 0;
+    return [...this.#unreachable.values()].some((reason) => !isNotServing(reason));
   }
 
   /** Names each node once. A standby has responded that it serves no clients, so nothing is unknown. */
   announceUnreachable(nodes: readonly UnreachableNode[], held = 'state and data'): void {
     for (const { nodeId, reason } of nodes) {
       if (this.#unreachable.has(nodeId)) continue;
-      this.#unreachable.add(nodeId);
+      this.#unreachable.set(nodeId, reason);
       const effect = isNotServing(reason) ? '' : `, so its ${held} are unknown`;
       this.#terminal.remark(`node ${nodeId} did not respond${effect}: ${reason}`);
     }

@@ -1,3 +1,4 @@
+import { MetaError } from '@robustmq/meta-raft/client';
 import { isBridge } from '@robustmq/mqtt-broker/access';
 import { sessionsPrefix } from '@robustmq/mqtt-broker/cluster';
 import { limitedSignal } from '@robustmq/node-runtime';
@@ -274,7 +275,8 @@ export async function whySessionMayExist(
   try {
     const record = await (await meta()).get(sessionsPrefix() + id, { signal: limit.signal });
     return record && `The session of ${name} is stored, but no node has taken it over yet.`;
-  } catch {
+  } catch (error) {
+    if (error instanceof MetaError && error.code === 'TOO_LARGE') return undefined; // no record can have this key
     return `${unknown} No broker has it, and the metadata service did not respond.`;
   } finally {
     limit.end();

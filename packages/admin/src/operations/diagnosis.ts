@@ -3,6 +3,7 @@
 // text.
 
 import { allowRuleFor } from '@robustmq/mqtt-broker/access';
+import { topicMatches } from '@robustmq/mqtt-broker/client';
 import { originOfRefusal } from '@robustmq/mqtt-broker/internal';
 import type { MissingNode } from '@robustmq/roles';
 import { pause } from '@robustmq/stdx/pause';
@@ -554,6 +555,12 @@ async function explainNoSubscription(
       ],
       recommendations: [...permissionAdvice(authorization, request, 'subscribe'), { message: 'Then subscribe again.' }],
     };
+  // A session is routed a moment after its takeover, and a node lists a limited number of subscribers.
+  const matching = filters.find((filter) => topicMatches(filter, topic));
+  if (matching !== undefined)
+    return inconclusive(
+      `It is unknown whether ${client} receives ${topic}. It has the subscription ${matching}, but its node has not listed it among the subscribers.`,
+    );
   const near = await nearest(topic, cluster);
   const isOwn = near.filter !== undefined && filters.includes(near.filter.text);
   return {
