@@ -85,3 +85,19 @@ it('a target that has asked for pauses during its maintenance then gets its back
   };
   expect(await sentOf(3000, 70, withMaintenance, { batch: 10 })).toBe(3000);
 });
+
+it('a limit on requests gets full batches again after a maintenance', async () => {
+  const sizes: number[] = [];
+  const withMaintenance = ({ clock }: TwoBrokers): Service => {
+    const limited = rateLimit(clock, () => 1, 6);
+    let endMs: number | undefined;
+    return async (request) => {
+      if (request.ids.length === 100) endMs ??= clock.now() + 45_000;
+      if (clock.now() < (endMs ?? 0)) return { status: 429, retryAfter: '5' };
+      if (endMs !== undefined) sizes.push(request.ids.length);
+      return await limited(request);
+    };
+  };
+  expect(await sentOf(4000, 150, withMaintenance)).toBe(4000);
+  expect(sizes).toContain(100);
+});

@@ -49,9 +49,11 @@ const SHRINK_AFTER = { pauses: 8, ms: 60_000 } as const;
 /**
  * Trying the same batch size again would cost those pauses again, so the smaller size lasts for a multiple of their
  * length. Short ones prove nothing: they also occur under a limit on requests, until the pacer has found its rate.
- * A target that has only been in maintenance asks for no further pause, so the cap applies only shortly after one.
+ * A maintenance looks the same once, so the cap needs a second series, with no batch of that size accepted in between.
  */
-const CAP = { pausedMsMin: 5000, times: 10, msMax: 600_000, afterPauseMs: 10_000 } as const;
+const CAP = { pausedMsMin: 5000, times: 10, msMax: 600_000 } as const;
+/** Messages differ in size, so a batch of this share of another one's bytes counts as equally large. */
+const SAME_SIZE_SHARE = 0.9;
 
 type Stall<Item> = Pick<Retry<Item>, 'item' | 'deferral' | 'untilMs'>;
 
@@ -81,6 +83,8 @@ export class SendQueue<Item extends Queued> {
   #overload: (Stall<Item> & { count: number }) | undefined;
   /** The throttled batches since one of at least half their size has passed, and the size of the latest. */
   #refused = { count: 0, bytes: 0 };
+  /** The size of the batch that the last series of pauses refused, until one as large has passed. */
+  #suspectBytes: number | undefined;
   /** The largest batch under a limit that seems to count messages. */
   #cap = { bytes: 0, untilMs: Number.NEGATIVE_INFINITY };
   #items: Item[] = [];
@@ -198,6 +202,7 @@ export class SendQueue<Item extends Queued> {
       this.#pacer.onSuccess(flight.startedMs);
       if (this.#overload) this.#overload.count = 0;
       if (2 * flight.bytes >= this.#refused.bytes) this.#refused.count = 0;
+      if (flight.bytes >= SAME_SIZE_SHARE * (this.#suspectBytes ?? 0)) this.#suspectBytes = undefined;
     }
     this.#window.end(flight);
     this.#flights.delete(batch);
@@ -225,8 +230,11 @@ export class SendQueue<Item extends Queued> {
     const { pauses } = this.#pacer;
     const { count, ms } = ofLane > pauses.count ? { count: ofLane, ms: BACKOFF_MS.first * 2 ** ofLane } : pauses;
     const mayCountMessages = count >= SHRINK_AFTER.pauses || (count > 1 && ms >= SHRINK_AFTER.ms);
-    if (mayCountMessages && ms >= CAP.pausedMsMin && (count === SHRINK_AFTER.pauses || nowMs >= this.#cap.untilMs))
-      this.#cap = { bytes: flight.bytes / 2, untilMs: nowMs + Math.min(CAP.times * ms, CAP.msMax) };
+    if (count === SHRINK_AFTER.pauses && ms >= CAP.pausedMsMin) {
+      if (this.#suspectBytes !== undefined)
+        this.#cap = { bytes: flight.bytes / 2, untilMs: nowMs + Math.min(CAP.times * ms, CAP.msMax) };
+      this.#suspectBytes = flight.bytes;
+    }
     if (isBisecting || mayCountMessages || nowMs < this.#cap.untilMs) this.#window.shrinkTo(flight.bytes / 2);
   }
 
@@ -272,7 +280,7 @@ export class SendQueue<Item extends Queued> {
   }
 
   #room(nowMs: number): Room {
-    const isCapped = nowMs < Math.min(this.#cap.untilMs, (this.#overload?.untilMs ?? 0) + CAP.afterPauseMs);
+    const isCapped = nowMs < this.#cap.untilMs;
     const room = (size: Size) =>
       Math.min(this.#window.room(size, nowMs), isCapped ? this.#cap.bytes : Number.POSITIVE_INFINITY);
     return { small: room('small'), large: room('large') };
