@@ -17,6 +17,8 @@ export interface BrokerKind {
   readonly env?: NodeJS.ProcessEnv;
   /** Native code needs no warm-up. */
   readonly isNative?: boolean;
+  /** Whether the queue of a durable workload is not received, and so not checked. */
+  readonly skipsDrain?: boolean;
   readonly usesAllCores?: boolean;
   command(port: number, directory: string): Promise<readonly string[]>;
   /** Rejects if the started broker is not what should be measured. */
@@ -150,6 +152,7 @@ export function flashmq(): BrokerKind[] {
 
 export const aedes: BrokerKind = {
   name: `aedes ${JSON.parse(readFileSync('benches/node_modules/aedes/package.json', 'utf8')).version}`,
+  skipsDrain: true, // it would take minutes
   command: async (port) => [process.execPath, resolve('benches/aedes-server.mjs'), String(port)],
 };
 
@@ -206,6 +209,7 @@ export const bareForwarder: BrokerKind = {
 
 export const bareLog: BrokerKind = {
   name: BARE_NODE,
+  skipsDrain: true,
   command: async (port, directory) => [process.execPath, resolve('benches/bare-log.mjs'), String(port), directory],
 };
 

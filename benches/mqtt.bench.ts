@@ -123,6 +123,6 @@ async function withNewServers(
     if (broker !== undefined) brokers.push(broker);
   }
   await sleep(SETTLE_MS);
-  await work(brokers.map((broker) => ({ ...contenderOf(broker), deliversNothing: broker.kind === bareLog })));
+  await work(brokers.map(contenderOf));
   for (const broker of brokers) await broker.remove();
 }

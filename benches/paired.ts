@@ -24,8 +24,7 @@ export interface Contender {
   readonly isNative: boolean;
   /** The windows go to these in turn, so that the role of a node in its cluster does not decide the result. */
   readonly targets: readonly Target[];
-  /** Whether the server only acknowledges, so that there is no queue to check. */
-  readonly deliversNothing?: boolean;
+  readonly skipsDrain?: boolean;
 }
 
 export interface PairedResult {
@@ -36,6 +35,7 @@ export interface PairedResult {
 export const contenderOf = ({ kind, port, process }: Broker): Contender => ({
   name: kind.name,
   isNative: kind.isNative ?? false,
+  skipsDrain: kind.skipsDrain ?? false,
   targets: [{ port, pids: [process.pid] }],
 });
 
@@ -95,7 +95,7 @@ export async function measurePaired<T extends Contender>(
   const results = new Map<T, PairedResult>();
   for (const [contender, own] of clients) {
     await attempt(`${contender.name}, ${name}`, async () => {
-      if (!contender.deliversNothing) await onServerCore(contender, () => Promise.all(own.map((one) => one.drain())));
+      if (!contender.skipsDrain) await onServerCore(contender, () => Promise.all(own.map((one) => one.drain())));
       results.set(contender, {
         first: summarize(first.get(contender) ?? []),
         warm: summarize(warm.get(contender) ?? []),
