@@ -23,15 +23,13 @@ export interface Window {
   readonly operations: number;
   readonly seconds: number;
   readonly p50Us: number;
-  readonly p99Us: number;
   readonly cpuUsByProcess: readonly number[];
 }
 
 export interface Measurement {
   readonly perSecond: number;
-  /** Time to delivery, or to the PUBACK in the durable workloads: the median of the windows' percentiles. */
+  /** Time to delivery, or to the PUBACK in the durable workloads: the median of the windows' medians. */
   readonly p50Us: number;
-  readonly p99Us: number;
   /** CPU time per message or CONNECT, in the order of `pids`. */
   readonly cpuUsByProcess: readonly number[];
   readonly cpuUs: number;
@@ -101,7 +99,6 @@ export function summarize(windows: readonly Window[]): Measurement {
   return {
     perSecond: operations / sum(windows.map(({ seconds }) => seconds)),
     p50Us: median(windows.map(({ p50Us }) => p50Us)),
-    p99Us: median(windows.map(({ p99Us }) => p99Us)),
     cpuUsByProcess,
     cpuUs: sum(cpuUsByProcess),
   };

@@ -166,8 +166,8 @@ static void end_measurement(uint64_t operations) {
   double seconds = (now() - started_at) / 1e9;
   if (operations == 0) fail("nothing arrived during the measurement");
   for (int i = 0; i < options.pid_count; i++) cpu_time[i] = read_cpu_time(options.pids[i]) - cpu_time[i];
-  printf("{\"operations\":%lu,\"seconds\":%.6f,\"p50Us\":%.1f,\"p99Us\":%.1f,\"cpuUsByProcess\":[", operations, seconds,
-         latency_us(0.5), latency_us(0.99));
+  printf("{\"operations\":%lu,\"seconds\":%.6f,\"p50Us\":%.1f,\"cpuUsByProcess\":[", operations, seconds,
+         latency_us(0.5));
   for (int i = 0; i < options.pid_count; i++) printf("%s%.1f", i ? "," : "", cpu_time[i] / 1e3);
   puts("]}");
   fflush(stdout);

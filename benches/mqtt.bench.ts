@@ -45,7 +45,6 @@ const DETAIL_ROWS = {
   'durable-batch cpu': { title: '`durable-batch`, CPU µs' },
   'storm again': { title: '`storm` for the second time, CPU µs' },
   'latency1 cpu': { title: '`latency1`, CPU µs' },
-  'latency1 p99': { title: '`latency1`, p99 µs to delivery' },
   'pair0 rate': { title: '`pair0`, messages/s', better: 'higher' },
   'pair0 cpu': { title: '`pair0`, CPU µs' },
   'fanout0 rate': { title: '`fanout0`, messages/s', better: 'higher' },
@@ -95,7 +94,7 @@ export async function run(context: BenchContext): Promise<Report> {
     });
   }
   const fresh = [
-    'A new RobustMQ server is slower than a warm one, because V8 has not compiled its code yet:\n',
+    'A new RobustMQ server, whose code V8 has not compiled yet, relative to a warm one:\n',
     `- Rate for 200 publishers in its first second: ${samples.quotient('durable-single first', 'durable-single rate')}`,
     `- CPU time for its first 10,000 connections, relative to the next 10,000: ${samples.quotient('storm', 'storm again')}`,
   ];

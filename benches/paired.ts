@@ -114,7 +114,7 @@ export function recordPaired(
   round: number,
 ): void {
   for (const [contender, { first, warm }] of results) {
-    const figures = { rate: warm.perSecond, cpu: warm.cpuUs, p50: warm.p50Us, p99: warm.p99Us, first: first.perSecond };
+    const figures = { rate: warm.perSecond, cpu: warm.cpuUs, p50: warm.p50Us, first: first.perSecond };
     for (const [figure, value] of Object.entries(figures))
       if (samples.has(`${name} ${figure}`)) samples.recorder(contender.name, round)(`${name} ${figure}`, value);
   }
