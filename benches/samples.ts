@@ -54,7 +54,7 @@ export class Samples<Key extends string> {
       if (values.length === 0) return '';
       const ratios = name === OURS ? [] : this.#ratios(name, row);
       const ratio = ratios.length === 0 ? '' : ` (${formatRatios(ratios)})`;
-      return format(geometricMean(values), DIGITS) + ratio + this.#roundsNote(values);
+      return rounded(geometricMean(values), DIGITS) + ratio + this.#roundsNote(values);
     });
   }
 
@@ -140,10 +140,12 @@ export class Samples<Key extends string> {
   }
 }
 
-export const format = (value: number, maximumSignificantDigits = 3): string =>
+const rounded = (value: number, maximumSignificantDigits: number): string =>
   value.toLocaleString('en-US', { maximumSignificantDigits });
 
-const formatRatio = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(DIGITS) : format(ratio, DIGITS));
+export const format = (value: number): string => rounded(value, 3);
+
+const formatRatio = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(DIGITS) : rounded(ratio, DIGITS));
 
 function formatRatios(ratios: readonly number[]): string {
   if (ratios.length === 0) return '';
