@@ -103,13 +103,31 @@ it('an attempt without the extra time counts against no message', async () => {
   expect([link.connections[0]?.destroyed, onDisconnect.mock.calls]).toEqual([true, []]);
 });
 
+it.each(['live', 'queued'])('QoS 0 messages behind a large %s message arrive', async (when) => {
+  await using two = await TwoBrokers.start();
+  const reader = await two.cloud.connect({ keepAlive: 0 });
+  await reader.subscribe('up/reading');
+  const link = await startOnSlowLink(two);
+  const publishReading = async (n: number) => {
+    await two.edge.broker.publish({ topicName: 'up/reading', payload: `${n}` });
+    await two.advance(10_000);
+  };
+  await publishReading(0);
+  if (when === 'queued') link.connections.pop()?.destroy();
+  await two.edge.broker.publish({ topicName: 'up/large', payload: LARGE, qos: 1 });
+  await two.advance(10_000);
+  for (let n = 1; n < 20; n++) await publishReading(n);
+  expect([taken(reader).length, link.connections.length]).toEqual([20, 1]);
+});
+
 it.each([
-  ['many small messages', 300, 1024, 90_000],
-  ['a large message', 1, 116 * 1024, 90_000],
-])('a dead link is detected with %s in flight', async (_, count, bytes, withinMs) => {
+  ['many small messages', 300, 1024, 'up/earlier', 90_000],
+  ['a large message', 1, 116 * 1024, 'unrouted', 90_000],
+  ['a large message, on a bridge that carries QoS 0,', 1, 116 * 1024, 'up/earlier', 240_000],
+])('a dead link is detected with %s in flight', async (_, count, bytes, earlierTopic, withinMs) => {
   await using two = await TwoBrokers.start();
   const link = await startOnSlowLink(two);
-  await two.edge.broker.publish({ topicName: 'up/earlier', payload: LARGE });
+  await two.edge.broker.publish({ topicName: earlierTopic, payload: LARGE });
   await two.advance(160_000);
   link.isDead = true;
   for (let n = 0; n < count; n++)

@@ -88,29 +88,29 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await rows()).toEqual([{ rows: 1001 }]);
   });
 
-  it('gives a large row extra time after a timeout or at QoS 0, until one as large is quick', async () => {
+  it('gives a large row extra time after a timeout, until one as large is quick, and always beside QoS 0', async () => {
     const clock = new ManualClock();
     const sink = sinkTo({ columns: { time: columns.time, note: `\${payload}` } }, clock);
     const allowance = new TransferAllowance();
     const work = { signal: new AbortController().signal, allowance, storeRejected: async () => {} };
-    const insert = (more = {}) =>
-      sink.write([sinkMessage('x'.repeat(100_000), more)], work).then(() => 'inserted', String);
+    const insert = () => sink.write([sinkMessage('x'.repeat(100_000))], work).then(() => 'inserted', String);
     const holder = new Client(server.url);
     await holder.connect();
-    const insertSlowly = async (more = {}) => {
+    const insertSlowly = async () => {
       await holder.query('BEGIN; LOCK readings IN SHARE MODE');
-      const outcome = insert(more);
+      const outcome = insert();
       await until(async () => clock.pendingTimers > 0);
       await clock.advanceAndSettle(60_000);
       await holder.query('COMMIT');
       return await outcome;
     };
     try {
-      expect(await insertSlowly({ isQos0: true })).toBe('inserted');
       expect(await insertSlowly()).toContain('within 60 s');
       expect([await insertSlowly(), await insertSlowly(), await insert()]).toEqual(Array(3).fill('inserted'));
       expect(await insertSlowly()).toContain('within 60 s');
-      expect(await rows()).toEqual([{ rows: 4 }]);
+      allowance.carriesQos0 = true;
+      expect([await insert(), await insertSlowly()]).toEqual(['inserted', 'inserted']);
+      expect(await rows()).toEqual([{ rows: 5 }]);
     } finally {
       await holder.end();
     }

@@ -36,6 +36,27 @@ it.each([
   expect(stats).toMatchObject({ sent: 4, repeated: 1, refused: 0 });
 });
 
+it('a sink learns that its bridge carries QoS 0', async () => {
+  const { createSink } = webhookTarget(two.clock, async () => ({}));
+  const seen: boolean[] = [];
+  await start({
+    createSink: (...args) => {
+      const sink = createSink(...args);
+      const write = sink.write.bind(sink);
+      sink.write = (batch, work) => {
+        seen.push(work.allowance.carriesQos0);
+        return write(batch, work);
+      };
+      return sink;
+    },
+  } as Target);
+  await publish('a1', 10, 1);
+  await two.edge.broker.publish({ topicName: 't/a', payload: payloadOf('a2', 10) });
+  await two.advance(1000);
+  await publish('a3', 10, 1);
+  expect(seen).toEqual([false, true, true]);
+});
+
 it('the attempt without extra time counts against no message', async () => {
   using settle = jest.spyOn(SendQueue.prototype, 'settle');
   await start(webhookTarget(two.clock, async ({ bytes }) => (bytes > 0 ? new Promise(() => {}) : {})));

@@ -15,6 +15,11 @@ export function extraTransferMs(bytes: number): number {
  * detected within the ordinary timeout. It must outlive the connection, or a backlog would lose an attempt per message.
  */
 export class TransferAllowance {
+  /**
+   * Whether the link has carried a message at QoS 0. Where a timeout ends the connection, large messages then always get
+   * the extra time, because the QoS 0 messages behind them would not be resent.
+   */
+  carriesQos0 = false;
   /** The largest message that has timed out since the link was last fast. */
   #timedOutBytes: number | undefined;
 

@@ -31,8 +31,6 @@ export interface SinkMessage {
   readonly storedAtMs?: number | undefined;
   /** Whether the message may have been sent to the target before. */
   readonly isRepeated?: boolean;
-  /** Whether the message is lost if the session ends, because the broker does not queue it. */
-  readonly isQos0?: boolean;
 }
 
 export interface SinkWork {

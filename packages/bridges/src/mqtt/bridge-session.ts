@@ -4,7 +4,6 @@
 
 import { type ConnackPacket, clusterNamedIn, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
 import { presetViolation } from '../contract/cloud-broker-limits.js';
@@ -28,7 +27,6 @@ export interface MqttSessionDeps extends Omit<MessageRelayDeps, 'onMisconfigured
   readonly records: QueueRecords;
   readonly history: MessageRelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;
-  readonly allowance: TransferAllowance;
   /** Reports a problem with which the bridge keeps running. The same one may be reported repeatedly. */
   readonly onWarning: (warning: string) => void;
 }

@@ -19,6 +19,7 @@ import {
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
+import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
 import type { BridgeStats } from '../contract/bridge-stats.js';
@@ -88,6 +89,7 @@ export interface MessageRelayDeps {
   readonly history: RelayHistory;
   readonly diagnosis: DisconnectDiagnosis;
   readonly qos0: QoS0Budget;
+  readonly allowance: TransferAllowance;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
@@ -243,6 +245,8 @@ export class MessageRelay {
       stats.looped++;
       this.#done(packet);
     } else if (!this.#dropIfTooOld(packet)) {
+      // The retained sync repeats its own messages.
+      if (packet.qos === 0 && source === 'queue') this.#deps.allowance.carriesQos0 = true;
       const item = { packet, topicName: routed.topic, sequence: this.#sequence++, source };
       if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(item);
       else this.#block(item);

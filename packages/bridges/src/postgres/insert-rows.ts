@@ -43,7 +43,7 @@ const RAISE = 'exec_stmt_raise';
 const ROW_SECURITY = 'ExecWithCheckOptions';
 const NO_PARTITION = 'ExecFindPartition';
 
-export const isLarge = ({ json }: Row): boolean => Buffer.byteLength(json) > SMALL_TRANSFER_BYTES;
+const isLarge = ({ json }: Row): boolean => Buffer.byteLength(json) > SMALL_TRANSFER_BYTES;
 
 export class RowInserter {
   /** Rejected rows by batch index. */

@@ -24,7 +24,7 @@ import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions, createSocket } from './connection-options.js';
-import { isLarge, type Row, RowInserter } from './insert-rows.js';
+import { type Row, RowInserter } from './insert-rows.js';
 
 /** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
@@ -121,8 +121,8 @@ export class PostgresSink implements Sink {
       const isNew = (index: number) => !this.#has(at(batch, index));
       // `pg` prefers the timeout in the URL.
       const usualMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
-      // A timeout ends the session, which would lose a message at QoS 0.
-      const hasExtraTime = allowance.isGranted || otherRows.some((row) => at(batch, row.index).isQos0 && isLarge(row));
+      // A timeout ends the session, which would lose the messages at QoS 0.
+      const hasExtraTime = allowance.isGranted || allowance.carriesQos0;
       const inserter = new RowInserter(client, this.#table, { clock: this.#clock, usualMs, allowance, hasExtraTime });
       await inserter.insert(
         this.#insert,

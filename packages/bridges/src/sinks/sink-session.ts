@@ -175,7 +175,7 @@ export class SinkSession {
       return;
     }
     const { out, clusterId } = this.#options;
-    const { stats, sink } = this.#deps;
+    const { stats, sink, allowance } = this.#deps;
     const source = this.#source.read(packet);
     const routed = out.find(packet.topicName);
     const isTooOld = source && this.#isTooOld(source);
@@ -194,6 +194,7 @@ export class SinkSession {
       return;
     }
     if (packet.dup) stats.repeated++;
+    if (packet.qos === 0) allowance.carriesQos0 = true;
     const message = new RoutedMessage(source, routed, clusterId);
     const lane = sink.concurrency === undefined ? '' : packet.topicName;
     const item = { packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length };
@@ -401,7 +402,6 @@ class RoutedMessage implements SinkMessage {
   readonly shard: number | undefined;
   readonly storedAtMs: number | undefined;
   readonly isRepeated: boolean;
-  readonly isQos0: boolean;
   readonly #from: SourceMessage;
   readonly #clusterId: string;
 
@@ -419,7 +419,6 @@ class RoutedMessage implements SinkMessage {
     this.shard = from.position === undefined ? undefined : Number.parseInt(from.position, 10);
     this.storedAtMs = refusedAtMsOf(message);
     this.isRepeated = message.dup;
-    this.isQos0 = message.qos === 0;
     this.#from = from;
     this.#clusterId = clusterId;
   }

@@ -1,6 +1,6 @@
 // Tells a slow link from a dead one. A response cannot overtake a large message in either direction. A download shows
 // its progress, but an upload disappears into socket buffers, so it is allowed the time of the minimum transfer rate.
-// That requires an earlier timeout, or a message at QoS 0, which would not be resent.
+// That requires an earlier timeout, or messages at QoS 0, which would not be resent.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { extraTransferMs, type TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
@@ -92,7 +92,8 @@ export class LinkProgress {
       if (this.#confirmations > confirmations || this.#bytesRead() - bytesRead >= DOWNLOAD_BYTES_MIN) return true;
       const [oldest] = this.#uploads;
       if (oldest === undefined) return false;
-      if (this.#allowance.isGranted || this.#uploads.some(({ packetId }) => packetId === 0))
+      const { isGranted, carriesQos0 } = this.#allowance;
+      if (isGranted || carriesQos0 || this.#uploads.some(({ packetId }) => packetId === 0))
         return this.#clock.now() < this.#uploadSinceMs + uploadMs + extraTransferMs(oldest.bytes);
       this.#allowance.onTimeout(oldest.payloadBytes);
       this.hasCutUploadShort = true;
