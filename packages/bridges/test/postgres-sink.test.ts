@@ -96,10 +96,11 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const insert = () => sink.write([sinkMessage('x'.repeat(100_000))], work).then(() => 'inserted', String);
     const holder = new Client(server.url);
     await holder.connect();
-    const insertSlowly = async () => {
+    const insertSlowly = async (meanwhile = () => {}) => {
       await holder.query('BEGIN; LOCK readings IN SHARE MODE');
       const outcome = insert();
       await until(async () => clock.pendingTimers > 0);
+      meanwhile();
       await clock.advanceAndSettle(60_000);
       await holder.query('COMMIT');
       return await outcome;
@@ -108,8 +109,10 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
       expect(await insertSlowly()).toContain('within 60 s');
       expect([await insertSlowly(), await insertSlowly(), await insert()]).toEqual(Array(3).fill('inserted'));
       expect(await insertSlowly()).toContain('within 60 s');
-      allowance.carriesQos0 = true;
-      expect([await insert(), await insertSlowly()]).toEqual(['inserted', 'inserted']);
+      const onQos0 = () => {
+        allowance.carriesQos0 = true;
+      };
+      expect([await insert(), await insertSlowly(onQos0)]).toEqual(['inserted', 'inserted']);
       expect(await rows()).toEqual([{ rows: 5 }]);
     } finally {
       await holder.end();

@@ -19,7 +19,7 @@ interface Timing {
   /** The client's query timeout. */
   readonly usualMs: number;
   readonly allowance: TransferAllowance;
-  /** Whether a large row extends the timeout. */
+  /** Whether the allowance was granted when the batch began. */
   readonly hasExtraTime: boolean;
 }
 
@@ -128,7 +128,8 @@ async function sendRows(client: Client, text: string, rows: readonly Row[], timi
   });
   // The ordinary timeout is measured here, because only its text tells a timeout of `pg` from other errors.
   if ((await waitAtMost(clock, usualMs, inserted)) === 'done') return allowance.onTimelyArrival(bytes);
-  if (hasExtraTime) return await inserted;
+  // A timeout ends the session, which would lose the messages at QoS 0, including those that have arrived meanwhile.
+  if (hasExtraTime || allowance.carriesQos0) return await inserted;
   allowance.onTimeout(bytes);
   throw new BridgeError(
     'UNREACHED',

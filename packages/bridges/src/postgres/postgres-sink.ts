@@ -121,8 +121,7 @@ export class PostgresSink implements Sink {
       const isNew = (index: number) => !this.#has(at(batch, index));
       // `pg` prefers the timeout in the URL.
       const usualMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
-      // A timeout ends the session, which would lose the messages at QoS 0.
-      const hasExtraTime = allowance.isGranted || allowance.carriesQos0;
+      const hasExtraTime = allowance.isGranted;
       const inserter = new RowInserter(client, this.#table, { clock: this.#clock, usualMs, allowance, hasExtraTime });
       await inserter.insert(
         this.#insert,
