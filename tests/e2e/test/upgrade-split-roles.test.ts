@@ -42,7 +42,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
 
 (RELEASES.every(({ launcher }) => launcher) ? it : it.skip).each(RELEASES)(
   'rules, compacted segments, waiting retries and dead letters survive an upgrade from $version with $ids, and a downgrade',
-  async ({ ids, isStored, launcher }) => {
+  async ({ version: release, ids, isStored, launcher }) => {
     await using cluster = await ServingTogether.prepare(MACHINES.flat());
     const [first, second] = [cluster.urlOf(7), cluster.urlOf(8)];
     const file = join(cluster.directory, 'broker.toml');
@@ -127,7 +127,10 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
           for (const node of nodes) expect(await cluster.end(node, 'SIGTERM')).toBe(0);
         };
         await (jobs ? jobs.during(stop) : stop());
-        await Promise.all(nodes.map((node) => start(node, version)));
+        // A broker of 0.7.0 exits if it reaches a metadata node of 0.7.0 before that has opened its services.
+        const late = release === '0.7.0' && step === 'downgrade' ? ROLES.broker : [];
+        for (const isLate of [false, true])
+          await Promise.all(nodes.filter((node) => late.includes(node) === isLate).map((node) => start(node, version)));
         for (const node of nodes) await untilUpdated(cluster.http.get(node) ?? '', journals());
         await load.allGoOn();
         await jobs?.untilProgress();
