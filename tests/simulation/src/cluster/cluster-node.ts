@@ -176,7 +176,8 @@ export class ClusterNode {
   /** Runs a command that lists something. */
   async list<Item>(line: string): Promise<Item[]> {
     const { exit, text } = await this.command(`${line} --json`, { isQuiet: true });
-    const listed = parseJson<Item[] | { items: Item[] }>(text);
+    // The text includes the standard error, where unresponsive nodes are named before the list.
+    const listed = parseJson<Item[] | { items: Item[] }>(text.slice(text.search(/^[[{]/m)));
     if (exit !== EXIT.ok || listed === undefined) throw new Error(`\`${line}\` fails on ${this.name}: ${text}`);
     return Array.isArray(listed) ? listed : listed.items;
   }
