@@ -127,8 +127,8 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
           for (const node of nodes) expect(await cluster.end(node, 'SIGTERM')).toBe(0);
         };
         await (jobs ? jobs.during(stop) : stop());
-        // A broker of 0.7.0 exits if it reaches a metadata node of 0.7.0 before that has opened its services.
-        const late = release === '0.7.0' && step === 'downgrade' ? ROLES.broker : [];
+        // The other roles of 0.7.0 exit if they reach a metadata node of 0.7.0 before it has opened its services.
+        const late = release === '0.7.0' && step === 'downgrade' ? [...ROLES.journal, ...ROLES.broker] : [];
         for (const isLate of [false, true])
           await Promise.all(nodes.filter((node) => late.includes(node) === isLate).map((node) => start(node, version)));
         for (const node of nodes) await untilUpdated(cluster.http.get(node) ?? '', journals());
