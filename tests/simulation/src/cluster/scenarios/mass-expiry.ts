@@ -1,12 +1,11 @@
 // More sessions expire together than a broker deletes at once, and it crashes meanwhile.
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import type { Release } from '../../simulator.mjs';
 import { form, heal } from '../healing.js';
 import type { StartBroker } from '../ledger-deployment.js';
+import { withLoweredBounds } from './lowered-bounds.js';
 import { type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
 
 /** Replaces the bound of limits/bounded-tasks.ts, which a simulated fleet would take long to exceed. */
@@ -16,20 +15,15 @@ const EXPIRY_SECONDS = 20;
 const DAY_SECONDS = 86_400;
 
 export const MASS_EXPIRY: Readonly<Record<string, Scenario>> = {
-  'mass-expiry': async (stage) => {
-    const original = readFileSync(stage.release.bundle, 'utf8');
-    const lowered = original.replace(/(return this\.#inProgress===)256\b/, `$1${BOUND}`);
-    assert(lowered !== original, 'the bundle must have the bound');
-    const folder = mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
-    const bundle = join(folder, 'lowered-bound.mjs');
-    writeFileSync(bundle, lowered);
-    await expireThroughCrash(stage, bundle).finally(() => rmSync(folder, { recursive: true }));
-  },
+  'mass-expiry': (stage) =>
+    withLoweredBounds(stage.release, [[/(return this\.#inProgress===)256\b/, BOUND]], (release) =>
+      expireThroughCrash(stage, release),
+    ),
 };
 
-async function expireThroughCrash(stage: Stage, bundle: string): Promise<void> {
+async function expireThroughCrash(stage: Stage, release: Release): Promise<void> {
   const { run, prng } = stage;
-  const parts = stage.install({ releases: [{ ...stage.release, bundle }] });
+  const parts = stage.install({ releases: [release] });
   const { cluster, traffic } = parts;
   const node = prng.pick(cluster.nodes);
   let stats = () => ({ sessions: 0, sessionsExpired: 0 });

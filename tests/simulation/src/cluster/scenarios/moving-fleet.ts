@@ -1,0 +1,111 @@
+// More clients leave a node than the metadata service can record in time.
+//
+// Invariants:
+//   - Sessions keep arriving on the other nodes until all have moved.
+//   - No session loses its subscription or a queued message.
+//   - Each will arrives, and precedes its client's next message.
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { ToldClient } from '../../brokers/told-client.js';
+import type { Release } from '../../simulator.mjs';
+import type { ClusterNode } from '../cluster-node.js';
+import { form } from '../healing.js';
+import { type LoweredBound, withLoweredBounds } from './lowered-bounds.js';
+import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
+
+/** With the bounds divided by 64, this fleet stands for 12,800 devices. */
+const DEVICES = 200;
+const BOUNDS: readonly LoweredBound[] = [
+  [/(\bOPERATIONS_MAX\d*=)127\b/, 2],
+  [/(\bWRITES_MAX=)1024\b/, 16],
+];
+/** The time of a sync during the move. */
+const SYNC_MS = { min: 200, max: 300 };
+/** Some session arrives within each period of this length. */
+const PROGRESS_MS = 15_000;
+/** Longer than the broker's admission timeout. */
+const CONNACK_MS_MAX = 20_000;
+const DAY_SECONDS = 86_400;
+
+interface Device {
+  readonly clientId: string;
+  client: ToldClient;
+  hasMoved: boolean;
+}
+
+type Leave = (node: ClusterNode, devices: readonly Device[]) => Promise<void>;
+
+const moving =
+  (leave: Leave): Scenario =>
+  (stage) =>
+    withLoweredBounds(stage.release, BOUNDS, (release) => moveFleet(stage, release, leave));
+
+export const MOVING_FLEET: Readonly<Record<string, Scenario>> = {
+  'fleet-is-drained': moving(async (node) => {
+    const { exit, text } = await node.command(`nodes drain ${node.id}`);
+    assert(exit === 0, 'the drain must start', text);
+  }),
+  'fleet-is-moved': moving(async (_, devices) => {
+    for (const { client } of devices) client.leave(); // a load balancer resets the connections
+  }),
+  'fleet-loses-its-node': moving(async (node) => void node.hold('SIGTERM')),
+};
+
+async function moveFleet(stage: Stage, release: Release, leave: Leave): Promise<void> {
+  const { run, prng } = stage;
+  const parts = stage.install({ releases: [release] });
+  const { cluster } = parts;
+  await form(cluster);
+  const node = prng.pick(cluster.nodes);
+  const others = cluster.othersThan(node);
+  const backend = await stage.connect(parts, at(others, 0), 'backend', DAY_SECONDS);
+  await backend.subscribe('state/#', 1);
+  const devices = await Promise.all(
+    Array.from({ length: DEVICES }, async (_, number): Promise<Device> => {
+      const clientId = `device ${number}`;
+      const client = await connect(parts, node, clientId);
+      assert(client !== undefined, 'a healthy node accepts a client');
+      await client.subscribe(`commands/${clientId}`, 1);
+      return { clientId, client, hasMoved: false };
+    }),
+  );
+
+  const syncMs = prng.between(SYNC_MS.min, SYNC_MS.max);
+  for (const { machine } of cluster.nodes) machine.disk.syncMs = syncMs;
+  run.tell(node.name, `loses its ${DEVICES} clients, while a sync takes ${syncMs} ms`);
+  const move = async (device: Device): Promise<void> => {
+    const { clientId } = device;
+    while (device.client.isOpen) await run.pause(250);
+    void backend.publish({ topic: `commands/${clientId}`, payload: `command for ${clientId}`, qos: 1 });
+    for (;;) {
+      await run.pause(prng.between(1000, 2000));
+      const client = await connect(parts, prng.pick(others), clientId);
+      if (client !== undefined) {
+        device.client = client;
+        break;
+      }
+      run.count('failed attempts');
+    }
+    device.hasMoved = true;
+    await device.client.publish({ topic: `state/${clientId}`, payload: `${clientId} is online`, qos: 1, retain: true });
+  };
+  for (const device of devices) move(device).catch(run.violate);
+  await leave(node, devices);
+
+  const moved = () => devices.filter(({ hasMoved }) => hasMoved).length;
+  for (let before = 0; before < DEVICES; before = moved())
+    await run.expect(`a session arrives after ${before} of ${DEVICES}`, () => moved() > before, PROGRESS_MS);
+  const hasCommand = ({ clientId, client }: Device) => client.got.includes(`command for ${clientId}`);
+  await run.expect('each device gets its queued command', () => devices.every(hasCommand), WAIT_MS_MAX);
+  const statesOf = ({ clientId }: Device) => backend.got.filter((payload) => payload.startsWith(`${clientId} is `));
+  const isOnline = (device: Device) => statesOf(device).at(-1) === `${device.clientId} is online`;
+  await run.expect('the last state of each device is online', () => devices.every(isOnline), WAIT_MS_MAX);
+  const hasWill = (device: Device) => statesOf(device)[0] === `${device.clientId} is offline`;
+  await run.expect('each will precedes the next message', () => devices.every(hasWill));
+}
+
+function connect({ traffic }: Parts, node: ClusterNode, clientId: string): Promise<ToldClient | undefined> {
+  const will = { topic: `state/${clientId}`, payload: `${clientId} is offline` };
+  return traffic.connect(node, { clientId, expirySeconds: DAY_SECONDS, resumes: true, will }, CONNACK_MS_MAX);
+}
