@@ -46,11 +46,14 @@ const ban = (broker: TestBroker) =>
     untilMs: undefined,
     reason: 'spam',
   });
+const redirect = ({ broker }: TestBroker) =>
+  broker.redirectClients(({ username }) => (username === 'fleet' ? { kind: 'now', serverReference: 'b' } : undefined));
 const expire = (broker: TestBroker) => broker.clock.advance(LOGIN_MS);
 
 it.each([
   ['A ban', ban, ReasonCode.administrativeAction],
   ['The expiry of its logins', expire, ReasonCode.maximumConnectTime],
+  ['A redirect', redirect, ReasonCode.useAnotherServer],
 ])(
   '%s disconnects a whole fleet at once, and the cleanup is bounded [alone: counts writes]',
   async (_, cut, reasonCode) => {
