@@ -140,6 +140,17 @@ describe('A draining broker', () => {
     expect(left.length).toBe(1_000);
   });
 
+  it('catches up after a late step at no more than twice its rate', async () => {
+    come(2_000);
+    const emptied = empty({ delayMs: 0 });
+    clock.advance(4_000); // a stall of the event loop
+    await pass(6_000);
+    await emptied;
+    const perStep = new Map<number, number>();
+    for (const { atMs } of left) perStep.set(atMs, (perStep.get(atMs) ?? 0) + 1);
+    expect([Math.max(...perStep.values()), left.length]).toEqual([20, 2_000]);
+  });
+
   it.each([0, 5_000])('keeps its clients when its peers become unreachable, with a delay of %i ms', async (delayMs) => {
     come(1_000);
     peerAvailability = 'unreachable';
