@@ -44,6 +44,18 @@ it('is not held up by logins that hang', async () => {
   expect(await admit(10)).toBe(10 * GRANT_CREDITS);
 });
 
+it.each([
+  ['counts old logins while slow ones complete', 'completed', CREDITS_MAX],
+  ['is not held up by logins that time out', 'failed', CREDITS_MAX + 9 * GRANT_CREDITS],
+] as const)('%s', async (_, outcome, admitted) => {
+  const { clock, pacer, admit } = setUp();
+  const endClaim = pacer.beginClaim();
+  for (let i = 0; i < CLAIMS_MAX; i++) pacer.beginClaim();
+  clock.advance(3000);
+  endClaim(outcome);
+  expect(await admit(10)).toBe(admitted);
+});
+
 it('lets closed connections go first, because they count toward the connection limit', async () => {
   const { closeQueue, admit } = setUp();
   closeQueue.length = 1;

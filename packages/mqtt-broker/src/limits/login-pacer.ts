@@ -9,7 +9,7 @@
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { RecentWork } from './recent-work.js';
+import { type EndWork, RecentWork } from './recent-work.js';
 import type { TimeSlicedQueue } from './time-sliced-queue.js';
 
 /** The credits of one grant. There is one grant per event-loop iteration, so connected clients are served in between. */
@@ -89,8 +89,8 @@ export class LoginPacer {
     this.#schedule();
   };
 
-  /** Counts an authenticated client that claims its session. Returns the function to call when that has ended. */
-  beginClaim(): () => void {
+  /** Counts an authenticated client that claims its session. */
+  beginClaim(): EndWork {
     return this.#claims.begin();
   }
 

@@ -1,10 +1,17 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
+/** An operation is recent for at least this long, and at most twice as long. It is slow if it takes this long. */
 const PERIOD_MS = 1000;
+/** If no slow operation completes for this long, the others hang. */
+export const HUNG_MS = 5000;
+
+/** Call it once, when the operation has ended. */
+export type EndWork = (outcome?: 'completed' | 'failed') => void;
 
 /**
- * Counts unfinished operations that began in the last one to two seconds. An older one is waiting for something other
- * than this broker, such as a failed peer, and must not hold up new ones.
+ * Counts the unfinished operations that keep this broker busy. While slow operations keep completing, the others are
+ * queued behind them, so all count. Otherwise only the recent ones count: an older one hangs on something else, such as
+ * a failed peer or an unavailable store, and must not hold up new ones.
  */
 export class RecentWork {
   readonly #clock: Clock;
@@ -14,6 +21,8 @@ export class RecentWork {
   #previous = { count: 0 };
   /** The number of the current period, counted from the clock's zero. */
   #period = 0;
+  #unfinished = 0;
+  #slowCompletedMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, onEnded: () => void) {
     this.#clock = clock;
@@ -21,17 +30,25 @@ export class RecentWork {
   }
 
   get count(): number {
+    return this.#clock.now() - this.#slowCompletedMs < HUNG_MS ? this.#unfinished : this.recentCount;
+  }
+
+  get recentCount(): number {
     this.#advance();
     return this.#current.count + this.#previous.count;
   }
 
-  /** Returns the function to call when the operation has ended. */
-  begin(): () => void {
+  begin(): EndWork {
     this.#advance();
+    const beganMs = this.#clock.now();
     const period = this.#current;
     period.count++;
-    return () => {
+    this.#unfinished++;
+    return (outcome = 'completed') => {
+      const nowMs = this.#clock.now();
+      if (outcome === 'completed' && nowMs - beganMs >= PERIOD_MS) this.#slowCompletedMs = nowMs;
       period.count--;
+      this.#unfinished--;
       this.#onEnded();
     };
   }

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
+import { HUNG_MS } from './recent-work.js';
 import { TimeSlicedQueue, WRITES_MAX } from './time-sliced-queue.js';
 
 it('runs some tasks immediately and the rest in later iterations, in order', () => {
@@ -31,4 +32,19 @@ it('defers tasks while many writes are unfinished, unless those hang', async () 
   expect(writes).toHaveLength(WRITES_MAX + 10);
   await clock.advanceAndSettle(1500);
   expect(writes).toHaveLength(2 * WRITES_MAX + 10);
+});
+
+it('counts old writes while slow ones complete, but not once they hang or a shutdown has begun', () => {
+  const clock = new ManualClock();
+  const queue = new TimeSlicedQueue(clock);
+  const writes = Array.from({ length: WRITES_MAX + 10 }, () => queue.beginWrite());
+  const congestedAfter = (ms: number) => {
+    writes.pop()?.();
+    clock.advance(ms);
+    return queue.isCongested;
+  };
+  clock.advance(1000);
+  expect([HUNG_MS - 1, HUNG_MS - 1, HUNG_MS, 0].map(congestedAfter)).toEqual([true, true, false, true]);
+  queue.beginShutdown();
+  expect(congestedAfter(0)).toBe(false);
 });
