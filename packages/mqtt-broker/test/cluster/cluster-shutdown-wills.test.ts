@@ -41,10 +41,13 @@ describe.each([
   ['persistent', durable('device')],
 ])('When a %s session reconnects to a peer, its will', (_, options) => {
   const connect = () => cluster.connect(stopping, { ...options, will: { ...will('offline'), retain: true } });
-  const replaceAndReconnect = async () => {
+  const replace = async () => {
     await cluster.pass(50);
     watcher.publish('wills', 'newer', { qos: 1, retain: true });
     await cluster.pass(50);
+  };
+  const replaceAndReconnect = async () => {
+    await replace();
     await cluster.connect(peer, options);
   };
   const outcome = async () => {
@@ -55,9 +58,14 @@ describe.each([
     return { published: watcher.payloads, retained: reader.payloads };
   };
 
-  it('is published although the shutdown had left it, and does not replace a newer retained message', async () => {
+  it('is published by the peer if the shutdown has left it, and does not replace a newer retained message', async () => {
     await cluster.during(shutDown(await connect(), 0));
-    await replaceAndReconnect();
+    await replace();
+    const reconnected = new ScriptedClient(cluster.clock, options).connect(peer.engine);
+    await cluster.pass(500);
+    expect(watcher.payloads).toEqual(['newer']);
+    await cluster.stop(stopping);
+    await cluster.during(reconnected);
     expect(await outcome()).toEqual({ published: ['newer', 'offline'], retained: ['newer'] });
   });
 
