@@ -297,8 +297,11 @@ describe('listening', () => {
     await expect(start({ bind: { host: '192.0.2.1', port: 0 } })).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
   });
 
-  it('closes within its deadline although a stream is open', async () => {
-    const { rpc } = await start({ closeDeadlineMs: 50 });
+  it.each([
+    ['within its deadline', { closeDeadlineMs: 50 }],
+    ['at once if it is forced to', { closeDeadlineMs: 3_600_000, forceClose: AbortSignal.abort() }],
+  ])('closes %s, although a stream is open', async (_, options) => {
+    const { rpc } = await start(options);
     rpc.mount(definition, implementation);
     const { requestSerialize: encode, responseDeserialize: decode } = text;
     const stream = clientOf(rpc).makeBidiStreamRequest(echo.chat.path, encode, decode, new Metadata(), {});
