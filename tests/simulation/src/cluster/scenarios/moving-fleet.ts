@@ -19,13 +19,22 @@ const DEVICES = 200;
 const BOUNDS: readonly LoweredBound[] = [
   [/(\bOPERATIONS_MAX\d*=)127\b/, 2],
   [/(\bWRITES_MAX=)1024\b/, 16],
+  [/(\bWILLS_PER_BATCH=)254\b/, 4],
+  [/(\bwaitedMs:1e3,batchSize:)64\b/, 1],
+  [/(\bCLAIMS_MAX=)256\b/, 4],
+  [/(\bGRANT_CREDITS=)16\b/, 1],
+  [/(\bCONGESTED_INTERVAL_MS=)250\b/, 1000],
 ];
-/** The time of a sync during the move. */
+/** The time of a sync on the other nodes during the move. Each metadata write needs one of them. */
 const SYNC_MS = { min: 200, max: 300 };
+/** With a slower disk, the node could not close its files within the shutdown deadline. */
+const OWN_SYNC_MS = 80;
 /** Some session arrives within each period of this length. */
 const PROGRESS_MS = 15_000;
-/** Longer than the broker's admission timeout. */
-const CONNACK_MS_MAX = 20_000;
+/** No session moves from the end of a shutdown's drain until the other nodes have read the stopped node's state. */
+const SHUTDOWN_PROGRESS_MS = 30_000;
+/** The broker ends each attempt sooner. An attempt that a device gave up could be admitted later, and take its session. */
+const CONNACK_MS_MAX = 120_000;
 const DAY_SECONDS = 86_400;
 
 interface Device {
@@ -37,9 +46,9 @@ interface Device {
 type Leave = (node: ClusterNode, devices: readonly Device[]) => Promise<void>;
 
 const moving =
-  (leave: Leave): Scenario =>
+  (leave: Leave, progressMs = PROGRESS_MS): Scenario =>
   (stage) =>
-    withLoweredBounds(stage.release, BOUNDS, (release) => moveFleet(stage, release, leave));
+    withLoweredBounds(stage.release, BOUNDS, (release) => moveFleet(stage, release, leave, progressMs));
 
 export const MOVING_FLEET: Readonly<Record<string, Scenario>> = {
   'fleet-is-drained': moving(async (node) => {
@@ -49,12 +58,13 @@ export const MOVING_FLEET: Readonly<Record<string, Scenario>> = {
   'fleet-is-moved': moving(async (_, devices) => {
     for (const { client } of devices) client.leave(); // a load balancer resets the connections
   }),
-  'fleet-loses-its-node': moving(async (node) => void node.hold('SIGTERM')),
+  'fleet-loses-its-node': moving(async (node) => void node.hold('SIGTERM'), SHUTDOWN_PROGRESS_MS),
 };
 
-async function moveFleet(stage: Stage, release: Release, leave: Leave): Promise<void> {
+async function moveFleet(stage: Stage, release: Release, leave: Leave, progressMs: number): Promise<void> {
   const { run, prng } = stage;
-  const parts = stage.install({ releases: [release] });
+  const settings = prng.chance(0.5) ? { 'mqtt.cluster.redirect': 'broker.example.net' } : {};
+  const parts = stage.install({ releases: [release], settings });
   const { cluster } = parts;
   await form(cluster);
   const node = prng.pick(cluster.nodes);
@@ -72,7 +82,8 @@ async function moveFleet(stage: Stage, release: Release, leave: Leave): Promise<
   );
 
   const syncMs = prng.between(SYNC_MS.min, SYNC_MS.max);
-  for (const { machine } of cluster.nodes) machine.disk.syncMs = syncMs;
+  for (const { machine } of others) machine.disk.syncMs = syncMs;
+  node.machine.disk.syncMs = OWN_SYNC_MS;
   run.tell(node.name, `loses its ${DEVICES} clients, while a sync takes ${syncMs} ms`);
   const move = async (device: Device): Promise<void> => {
     const { clientId } = device;
@@ -95,7 +106,7 @@ async function moveFleet(stage: Stage, release: Release, leave: Leave): Promise<
 
   const moved = () => devices.filter(({ hasMoved }) => hasMoved).length;
   for (let before = 0; before < DEVICES; before = moved())
-    await run.expect(`a session arrives after ${before} of ${DEVICES}`, () => moved() > before, PROGRESS_MS);
+    await run.expect(`a session arrives after ${before} of ${DEVICES}`, () => moved() > before, progressMs);
   const hasCommand = ({ clientId, client }: Device) => client.got.includes(`command for ${clientId}`);
   await run.expect('each device gets its queued command', () => devices.every(hasCommand), WAIT_MS_MAX);
   const statesOf = ({ clientId }: Device) => backend.got.filter((payload) => payload.startsWith(`${clientId} is `));
