@@ -67,14 +67,17 @@ function runDevices(part, first, count) {
   // Real devices take no CPU time from the server. Impatient ones need its priority to exceed its capacity, and
   // those with TLS to finish their handshakes in time.
   if (role === 'patient' && !secureContext) setPriority(10);
-  const totals = { ready: 0, refused: 0, commands: 0, sessionsLost: 0 };
+  const totals = { ready: 0, refused: 0, failed: 0, commands: 0, sessionsLost: 0 };
   const acknowledged = [];
   const idOf = (number) => `device-${((number * 2_654_435_761) >>> 0).toString(16)}`; // in no order
   const devices = Array.from({ length: count }, (_, i) => ({ id: idOf(first + i), sent: 0, backoff: 0.5 }));
 
-  /** A device tries the nodes in random order until one accepts its socket, as a load balancer would. */
+  const socketsOf = new Map(ports.map((port) => [port, 0]));
+
+  /** Like a load balancer, a device tries the nodes with the fewest sockets first, until one accepts its socket. */
   function attempt(device, untried = ports) {
-    const port = untried[Math.floor(Math.random() * untried.length)];
+    const [port] = untried.toSorted((a, b) => socketsOf.get(a) - socketsOf.get(b));
+    socketsOf.set(port, socketsOf.get(port) + 1);
     const localAddress = `127.0.${part + 1}.${1 + Math.floor(Math.random() * 200)}`; // one address has too few ports
     const socket = dial(port, localAddress);
     let isDown = false;
@@ -112,9 +115,11 @@ function runDevices(part, first, count) {
     });
     socket.on('close', () => {
       clearTimeout(deadline);
+      socketsOf.set(port, socketsOf.get(port) - 1);
       const others = untried.filter((other) => other !== port);
       if (isDown && others.length > 0) return attempt(device, others);
       if (device.socket) totals.ready--;
+      else totals.failed++;
       device.backoff = device.socket || role === 'impatient' ? 1 : Math.min(8, 2 * device.backoff);
       device.socket = undefined;
       setTimeout(attempt, (1000 + Math.random() * 4000) * device.backoff, device);
@@ -138,8 +143,12 @@ function runDevices(part, first, count) {
 /** Keeps a client connected and subscribed. Its `socket` is set while it is. */
 function observe(id, filters, onMessage) {
   const client = {};
+  let node = ports.length - 1;
   const attempt = () => {
-    const socket = dial(ports.at(-1));
+    const socket = dial(ports[node]);
+    socket.on('error', ({ code }) => {
+      if (code === 'ECONNREFUSED') node = (node + 1) % ports.length;
+    });
     const deadline = setTimeout(() => socket.destroy(), CONNECT_TIMEOUT_MS);
     const ping = setInterval(() => socket.write(packet(0xc0)), 20_000);
     const onPacket = (type, [isResumed, code]) => {

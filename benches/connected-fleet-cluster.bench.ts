@@ -1,16 +1,26 @@
-// Takes three nodes with 30,000 TLS devices through the loss of one node. DETAILS.md describes the load.
+// Takes three nodes with 30,000 TLS devices through the loss of one node, and then through a rolling upgrade.
+// DETAILS.md describes the load.
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Fleet, ROWS, STEP_MS_MAX } from './connected-fleet.js';
+import { at } from '@robustmq/stdx/at';
+import type { ClusterNode } from './cluster-node.js';
+import { Fleet, ROWS, STEP_MS_MAX, until } from './connected-fleet.js';
 import { startFleet, stopAll } from './fleet-setup.js';
-import { freePort } from './processes.js';
+import { freePort, isRunning } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, type Report } from './section.js';
 import { createCertificate } from './tls-servers.js';
 
+const CLUSTER_ROWS = {
+  ...ROWS,
+  main: { title: 'CPU seconds of all nodes' },
+  moved: { title: 'Devices moved' },
+  failed: { title: 'Failed attempts' },
+};
+
 export async function run({ quick, scratch }: BenchContext): Promise<Report> {
-  const samples = new Samples({ ...ROWS, main: { title: 'CPU seconds of all nodes' } }, 1);
+  const samples = new Samples(CLUSTER_ROWS, 1);
   const minute = () => sleep(quick ? 1000 : 60_000);
   let refused = 0;
   const measure = async () => {
@@ -27,18 +37,45 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
     await using fleet = new Fleet({ servers, ports, certificate: cert }, quick ? 600 : 30_000, samples);
     await fleet.connect('patient');
     await fleet.step('A steady minute', minute);
-    await fleet.step('A node is killed, until its devices have returned', async () => {
-      await stopAll([lost]);
-      await fleet.untilReturned();
-    });
+    const move = async (name: string, node: ClusterNode, leave: () => Promise<unknown>) => {
+      const [moved, failedBefore] = [await node.metric('mqtt_connections'), await fleet.total('failed')];
+      await fleet.step(`${name}, until its devices have returned`, async () => {
+        await leave();
+        await fleet.untilConnected();
+      });
+      const record = samples.recorder(`${name}, until its devices have returned`, 0);
+      record('moved', moved);
+      record('failed', (await fleet.total('failed')) - failedBefore);
+    };
+    await move('Node 1 is killed', lost, () => stopAll([lost]).then(() => fleet.untilReturned()));
     await fleet.step('A steady minute on two nodes', minute);
-    await fleet.step('The node restarts, until it is ready', () => lost.start());
+    await fleet.step('Node 1 restarts, until it is ready', () => lost.start());
     await fleet.step('One command to all', () => fleet.command());
+    for (const id of [2, 3, 1]) {
+      const node = at(servers, id - 1);
+      if (id === 2) await move(`Upgrade: node ${id} stops`, node, () => stopSafely(node));
+      else {
+        await move(`Upgrade: node ${id} is drained`, node, () => drain(node, id));
+        await stopSafely(node);
+      }
+      await fleet.step(`Upgrade: node ${id} restarts, until it is ready`, () => node.start());
+    }
     await fleet.checkDelivery();
     refused = await fleet.total('refused');
   };
-  await attempt('three nodes', measure, 4 * STEP_MS_MAX);
+  await attempt('three nodes', measure, 6 * STEP_MS_MAX);
   return {
     markdown: `${samples.byContender('Step')}\n\nConnection attempts that got an error in CONNACK: ${refused}.`,
   };
+}
+
+async function drain(node: ClusterNode, id: number): Promise<void> {
+  await node.command(['nodes', 'drain', String(id)]);
+  await until('the drain', async () => (await node.metric('mqtt_connections')) === 0);
+}
+
+async function stopSafely(node: ClusterNode): Promise<void> {
+  await node.command(['stop', '--when-safe']);
+  await until('the exit', async () => !isRunning(node.process));
+  if (node.process.exitCode !== 0) throw new Error(`a node exited with code ${node.process.exitCode}`);
 }

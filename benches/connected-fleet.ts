@@ -21,7 +21,7 @@ const TICKS_PER_SECOND = 100;
 const PAGES_PER_MIB = 256;
 
 type Patience = 'patient' | 'impatient';
-type Total = 'ready' | 'refused' | 'commands' | 'sessionsLost';
+type Total = 'ready' | 'refused' | 'failed' | 'commands' | 'sessionsLost';
 
 interface Server {
   readonly process: ChildProcess;
@@ -29,7 +29,7 @@ interface Server {
 
 interface Deployment {
   readonly servers: readonly Server[];
-  /** A device picks one for each attempt. The observers use the last. */
+  /** A device picks one for each attempt. The observers begin with the last. */
   readonly ports: readonly number[];
   /** The file of the servers' certificate. Undefined for plain TCP. */
   readonly certificate?: string;
@@ -103,6 +103,10 @@ export class Fleet implements AsyncDisposable {
 
   async untilReturned(): Promise<void> {
     await until('a disconnect', async () => (await this.total('ready')) < this.devices);
+    await this.untilConnected();
+  }
+
+  async untilConnected(): Promise<void> {
     await until('all devices', async () => (await this.total('ready')) === this.devices && this.observe('isReady'));
   }
 

@@ -43,7 +43,7 @@ const SECTIONS = {
   backup: 30,
   million: 15,
   'connected-fleet': 30,
-  'connected-fleet-cluster': 20,
+  'connected-fleet-cluster': 35,
   ageing: 15,
   wear: 45,
   backlog: 45,
