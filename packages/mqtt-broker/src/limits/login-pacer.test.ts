@@ -1,7 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { REACHABLE_MS } from '../cluster/peer-connection.js';
 import { CLAIMS_MAX, CREDITS_MAX, GRANT_CREDITS, LoginAllowance, LoginPacer } from './login-pacer.js';
+import { SLOW_MS } from './recent-work.js';
 
 function setUp() {
   const clock = new ManualClock();
@@ -44,14 +46,17 @@ it('is not held up by logins that hang', async () => {
   expect(await admit(10)).toBe(10 * GRANT_CREDITS);
 });
 
+const UNPACED = CREDITS_MAX + 9 * GRANT_CREDITS;
+
 it.each([
-  ['counts old logins while slow ones complete', 'completed', CREDITS_MAX],
-  ['is not held up by logins that time out', 'failed', CREDITS_MAX + 9 * GRANT_CREDITS],
-] as const)('%s', async (_, outcome, admitted) => {
+  ['counts old logins while slow ones complete', 'completed', SLOW_MS, CREDITS_MAX],
+  ['is not held up by logins that have waited for a failed peer', 'completed', REACHABLE_MS + 500, UNPACED],
+  ['is not held up by logins that time out', 'failed', SLOW_MS, UNPACED],
+] as const)('%s', async (_, outcome, tookMs, admitted) => {
   const { clock, pacer, admit } = setUp();
   const endClaim = pacer.beginClaim();
   for (let i = 0; i < CLAIMS_MAX; i++) pacer.beginClaim();
-  clock.advance(3000);
+  clock.advance(tookMs);
   endClaim(outcome);
   expect(await admit(10)).toBe(admitted);
 });

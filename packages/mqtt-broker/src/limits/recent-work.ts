@@ -1,7 +1,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** An operation is recent for at least this long, and at most twice as long. It is slow if it takes this long. */
+/** An operation is recent for at least this long, and at most twice as long. */
 const PERIOD_MS = 1000;
+/** An operation is slow if it takes this long. A login beside a failed peer takes less, although it first waits for it. */
+export const SLOW_MS = 3000;
 /** If no slow operation completes for this long, the others hang. */
 export const HUNG_MS = 5000;
 
@@ -46,7 +48,7 @@ export class RecentWork {
     this.#unfinished++;
     return (outcome = 'completed') => {
       const nowMs = this.#clock.now();
-      if (outcome === 'completed' && nowMs - beganMs >= PERIOD_MS) this.#slowCompletedMs = nowMs;
+      if (outcome === 'completed' && nowMs - beganMs >= SLOW_MS) this.#slowCompletedMs = nowMs;
       period.count--;
       this.#unfinished--;
       this.#onEnded();

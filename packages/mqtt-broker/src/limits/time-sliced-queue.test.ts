@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
-import { HUNG_MS } from './recent-work.js';
+import { HUNG_MS, SLOW_MS } from './recent-work.js';
 import { TimeSlicedQueue, WRITES_MAX } from './time-sliced-queue.js';
 
 it('runs some tasks immediately and the rest in later iterations, in order', () => {
@@ -43,7 +43,7 @@ it('counts old writes while slow ones complete, but not once they hang or a shut
     clock.advance(ms);
     return queue.isCongested;
   };
-  clock.advance(1000);
+  clock.advance(SLOW_MS);
   expect([HUNG_MS - 1, HUNG_MS - 1, HUNG_MS, 0].map(congestedAfter)).toEqual([true, true, false, true]);
   queue.beginShutdown();
   expect(congestedAfter(0)).toBe(false);

@@ -4,13 +4,14 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { BanStore } from '../../src/access/index.js';
-import { HUNG_MS } from '../../src/limits/recent-work.js';
+import { HUNG_MS, SLOW_MS } from '../../src/limits/recent-work.js';
 import { WRITES_MAX } from '../../src/limits/time-sliced-queue.js';
 import { SessionStore } from '../../src/sessions/state/session-store.js';
 import { TestBroker } from '../../src/testing/index.js';
 import { starter } from '../../src/testing/test-broker.js';
 
-const SIZE = 2000;
+/** The first writes start at once, as many again when those are no longer recent, and the rest wait. */
+const SIZE = 2 * WRITES_MAX + 100;
 const ADDRESS = '192.0.2.7';
 /** After this time, a write no longer counts as recent. */
 const RECENT_MS = 2000;
@@ -46,10 +47,10 @@ async function startFleet(store: string) {
   };
   await new BanStore(broker.meta, clock).add({ kind: 'address', value: ADDRESS, untilMs: undefined, reason: 'spam' });
   await broker.idle();
-  clock.advance(1000);
+  await pass(SLOW_MS);
   held.shift()?.(); // a slow write completes, so the others count although they are not recent
   await pass(RECENT_MS + 250);
-  expect(held).toHaveLength(WRITES_MAX);
+  expect(held).toHaveLength(2 * WRITES_MAX - 1);
   const release = async () => {
     spy.mockRestore();
     for (const resume of held) resume();
@@ -71,6 +72,6 @@ describe.each(['the metadata', 'a separate store'])('With sessions in %s, hung w
     await using fleet = await startFleet(store);
     void fleet.broker.broker.close();
     await fleet.pass(500);
-    expect([fleet.broker.broker.connectionCount, fleet.wills.size > WRITES_MAX + 1]).toEqual([0, true]);
+    expect([fleet.broker.broker.connectionCount, fleet.wills.size > 2 * WRITES_MAX]).toEqual([0, true]);
   });
 });
