@@ -52,8 +52,8 @@ export async function* scanSegment(
 }
 
 /**
- * Like scanSegment(), but also yields the durable batches that are not yet in the file. On a full or failed disk, those
- * can stay in memory for a long time.
+ * Like scanSegment(), but also yields copies of the durable batches that are not yet in the file. On a full or failed
+ * disk, those can stay in memory for a long time.
  */
 export async function* scanDurable(
   files: SegmentBytes,
@@ -66,10 +66,9 @@ export async function* scanDurable(
   for (const { slab } of waiting) slab?.hold(); // they may be flushed and released during the scan
   try {
     yield* scanSegment(files, segment, { from, to, ...(chunkBytes === undefined ? {} : { chunkBytes }) });
-    for (const { buffer, slab, position } of waiting) {
+    for (const { buffer, position } of waiting) {
       const header = position < from ? undefined : readHeader(buffer);
-      const batch = slab === undefined ? buffer : Buffer.from(buffer);
-      if (header) yield { kind: 'batch', header, batch, position };
+      if (header) yield { kind: 'batch', header, batch: Buffer.from(buffer), position };
     }
   } finally {
     for (const { slab } of waiting) slab?.release();

@@ -21,12 +21,12 @@ it('returns records that outlive the reuse of pooled memory, for whole and parti
     const batches = Array.from({ length: 6 }, () => {
       const count = prng.between(1, 20);
       end += count;
-      return { buffer: batchOf(end - count, count), slab: prng.pick([{}, {}, undefined]) };
+      return { buffer: batchOf(end - count, count) };
     });
     const [from, maxRecords] = [prng.between(0, 5), prng.between(1, 100)];
     const page = new ReadResultBuilder({ from, maxRecords, maxBytes: 10_000 } as never, end, undefined);
     page.addFromMemory(batches);
-    for (const { buffer, slab } of batches) if (slab) buffer.fill(0);
+    for (const { buffer } of batches) buffer.fill(0);
     const expected = Array.from({ length: Math.min(maxRecords, end - from) }, (_, index) => `${from + index}`);
     expect(page.result.records.map(({ payload }) => payload.toString())).toEqual(expected);
   }
