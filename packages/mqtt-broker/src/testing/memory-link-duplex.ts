@@ -10,7 +10,7 @@ export class MemoryLinkDuplex extends Duplex {
     super({ allowHalfOpen: false });
     this.#link = link;
     link.onBytes((bytes) => {
-      if (this.push(bytes)) return;
+      if (this.push(Buffer.from(bytes))) return; // copied because the client may decode it in place
       this.#reading = 'full';
       link.freeze();
     });

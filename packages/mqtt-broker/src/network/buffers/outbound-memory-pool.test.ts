@@ -72,14 +72,14 @@ describe('OutboundMemoryPool', () => {
     expect(givenUp).toEqual([0, 1, 2, 3, 4]);
   });
 
-  it('releases unused memory', () => {
+  it('prompts a garbage collection after it has released much memory', () => {
     const { memory, clock, client } = start(64 * MIB);
     const all = Array.from({ length: 40 }, client);
     for (const one of all) one.add(Buffer.alloc(100_000));
     for (const one of all) for (let times = 0; times < 8; times++) one.add(Buffer.alloc(100_000));
-    expect(memory.slabs).toBeGreaterThan(30);
+    expect(clock.pendingTimers).toBe(0);
     for (const one of all) one.close();
-    expect(memory.slabs).toBeLessThanOrEqual(2);
+    expect(memory.bytes).toBe(0);
     expect(clock.pendingTimers).toBe(1);
     memory.close();
   });
