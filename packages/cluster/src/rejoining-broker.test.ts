@@ -50,6 +50,17 @@ it('publishes the waiting messages in order, to the subscriptions that are left'
   expect(seen).toEqual(['early1', 'late1', 'early2', 'late2']);
 });
 
+it('publishes what a waiting message contained at the call', async () => {
+  const seen: unknown[] = [];
+  broker.subscribe('t', ({ payload, properties }) => seen.push([`${payload}`, `${properties?.correlationData}`]));
+  await evict();
+  const [payload, correlationData] = [Buffer.from('payload'), Buffer.from('request')];
+  const published = broker.publish({ topicName: 't', payload, properties: { correlationData } });
+  for (const reused of [payload, correlationData]) reused.fill('x');
+  await Promise.all([published, join()]);
+  expect(seen).toEqual([['payload', 'request']]);
+});
+
 it('rejects a publish in flight at the eviction', async () => {
   jest.spyOn(instance, 'publish').mockReturnValue(new Promise(() => {}));
   const published = broker.publish(message('1'));

@@ -9,7 +9,7 @@ import type {
   StreamMessage,
   WebServer,
 } from '@robustmq/mqtt-broker';
-import { WorkerSet } from '@robustmq/mqtt-broker/internal';
+import { checkedMessage, WIRE_LIMITS, WorkerSet } from '@robustmq/mqtt-broker/internal';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -106,9 +106,16 @@ export class RejoiningBroker {
   }
 
   publish(message: ApplicationMessage): Promise<void> {
-    const published = this.call((broker) => broker.publish(message));
+    const mustWait = this.#serving === undefined && !this.#closed.aborted;
+    const published = mustWait ? this.#publishCopy(message) : this.call((broker) => broker.publish(message));
     published.catch((error: unknown) => this.#failures.log({ error: errorMessage(error) }, 'publish() failed'));
     return published;
+  }
+
+  /** The caller may reuse its message while the call waits for an instance. */
+  async #publishCopy(message: ApplicationMessage): Promise<void> {
+    const copy = checkedMessage(message, WIRE_LIMITS);
+    await this.call((broker) => broker.publish(copy));
   }
 
   subscribe(...args: Parameters<Broker['subscribe']>): () => void {

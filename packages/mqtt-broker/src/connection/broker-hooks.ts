@@ -84,7 +84,8 @@ export interface BrokerHooks {
   readonly onDisconnected?: (client: ClientIdentity, end: ConnectionEnd) => void;
   /**
    * Called for each client PUBLISH, after the rewrite rules. Authorization then applies to the hook's result. The
-   * payload is a view of the read buffer, so copy it if you keep it. Not called for wills or in-process publishes.
+   * payload is a view of the read buffer, so copy it if you keep it. The broker shares the payload and properties that
+   * the hook receives or returns, so they must not change afterwards. Not called for wills or in-process publishes.
    * Default: none.
    */
   readonly onPublish?: (message: PublishPacket, client: ClientIdentity) => HookResult<PublishHookResult>;
@@ -97,7 +98,8 @@ export interface BrokerHooks {
    * Called before each delivery or redelivery to a client, and must return synchronously. A 'drop' is counted in the
    * metrics. A drop, or a change of topic, payload, retain flag or properties, affects only this client. With this
    * hook, a message is encoded for each subscriber instead of once. `message.retain` is the publisher's flag, and
-   * `delivery.retain` is the flag that the client receives. Default: none.
+   * `delivery.retain` is the flag that the client receives. All receivers share the payload and properties, so return
+   * new ones instead of changing them in place, and do not change those afterwards. Default: none.
    */
   readonly onDeliver?: (
     message: DeliveredMessage,

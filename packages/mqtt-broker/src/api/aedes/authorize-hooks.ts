@@ -15,12 +15,8 @@ import type { DeliveredMessage } from '../../sessions/delivery/in-process-messag
 import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, resumed } from './default-handlers.js';
 import { forwardChange, grantedRequest, type Ignore, publishChange } from './handler-changes.js';
-import { defineLazy } from './lazy-field.js';
-import { asPublish, asSubscription, REFUSED } from './packet-conversion.js';
+import { asPublish, asSubscription, REFUSED, setPayloadCopy } from './packet-conversion.js';
 import { pluginOf, reactingTo } from './plugin-context.js';
-
-/** Copying a smaller payload costs less than deferring the copy. */
-const LAZY_PAYLOAD_BYTES_MIN = 2048;
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
 
@@ -126,10 +122,7 @@ export function checkForward(
   if (owner.authorizeForward === DEFAULT_HANDLERS.authorizeForward || isExempt(owner, client.id)) return 'send';
   const packet = owner.numbered(message);
   packet.retain = retain;
-  // A change in place must not reach other subscribers. A program may reuse its buffer, so that is copied at once.
-  const { payload, publisherId } = message;
-  if (publisherId && payload.length >= LAZY_PAYLOAD_BYTES_MIN) defineLazy(packet, 'payload', payload, Buffer.from);
-  else packet.payload = Buffer.from(payload);
+  setPayloadCopy(packet, message.payload);
   const given = reactingTo(message, () => owner.authorizeForward(client, packet));
   if (!given) {
     if (pluginOf.has(owner.authorizeForward))

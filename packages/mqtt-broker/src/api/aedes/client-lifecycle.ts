@@ -11,6 +11,7 @@ import type {
 } from '../../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../../connection/connection-deps.js';
 import type { LinkToSession } from '../../engine/contract/engine-contract.js';
+import { copyOut } from '../../protocol/boundary-copies.js';
 import type { ConnectPacket } from '../../protocol/packets.js';
 import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../../protocol/reason-codes.js';
 import { ignoring, invalidResult, isExempt } from './authorize-hooks.js';
@@ -116,7 +117,8 @@ export class ClientLifecycle implements TrackedClient {
   }
 
   #callAuthenticate({ username, password }: ConnectPacket): Promise<true | Error | undefined> {
-    return resultOf((done) => this.#client.broker.authenticate(this.#client, username, password, done));
+    const copy = password && copyOut.bytes(password);
+    return resultOf((done) => this.#client.broker.authenticate(this.#client, username, copy, done));
   }
 
   #naming(handler: ConnectHandler, why: string): string {

@@ -6,11 +6,13 @@
 //   - Unfinished calls are bounded. Beyond the bound, all calls fail until the others have finished, which ends a loop
 //     that multiplies its messages.
 
+import { isUint8Array } from 'node:util/types';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { naming } from '../../access/refusal-reasons.js';
+import { copyIn } from '../../protocol/boundary-copies.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { Done } from './default-handlers.js';
 import { currentChain, currentPlugin, inChain, type MessageChain, runAsBroker } from './plugin-context.js';
@@ -28,6 +30,8 @@ const SHORT_CHAIN_LENGTH = 5;
 const CHAINED_BYTES_MAX = 4 * MiB;
 /** Further refusals of one overload get no callback, because a loop that ignores errors would live on them. */
 const REFUSALS_MAX = 1000;
+/** The properties contain the user properties, which contain arrays of strings. */
+const PROPERTY_LEVELS = 3;
 
 const REFUSALS = {
   loop: 'a publish loop was stopped. A handler or listener that publishes must ignore its own messages',
@@ -160,9 +164,22 @@ export class PluginScheduler {
   }
 }
 
-/** Copies a packet, because the caller may reuse it and its payload. */
+/** Copies a message that is not validated yet, because the caller may reuse it. */
 function snapshotOf<Input>(given: Input): Input {
-  const { payload } = Object(given);
-  if (payload === undefined) return given;
-  return { ...given, payload: payload instanceof Uint8Array ? Buffer.from(payload) : payload };
+  const { topic, payload, properties } = Object(given);
+  if ((topic ?? payload) === undefined) return given;
+  return {
+    ...given,
+    ...(payload && { payload: copyOf(payload, 0) }),
+    ...(properties && { properties: copyOf(properties, PROPERTY_LEVELS) }),
+  };
+}
+
+/** Copies bytes, and the arrays and objects that contain them down to `levels`. */
+function copyOf(value: unknown, levels: number): unknown {
+  if (Buffer.isBuffer(value)) return copyIn.bytes(value);
+  if (isUint8Array(value)) return Buffer.from(value);
+  if (typeof value !== 'object' || value === null || levels === 0) return value;
+  if (Array.isArray(value)) return value.map((one) => copyOf(one, levels - 1));
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, copyOf(one, levels - 1)]));
 }

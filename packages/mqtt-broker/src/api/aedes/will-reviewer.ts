@@ -113,8 +113,7 @@ export class WillReviewer {
 
   #ask(client: Client | null, will: Will): Answer | Promise<Answer> {
     const owner = this.#owner;
-    const copy = ownWill(will); // the handler may change buffers in place
-    const packet = { ...copy, dup: false, packetId: 0 };
+    const packet = { ...will, dup: false, packetId: 0 };
     const given = asPublish(packet);
     return callHandler<[(Error | null)?], Answer>(
       (done) => {
@@ -124,8 +123,8 @@ export class WillReviewer {
       (error) => {
         if (error) return 'deny';
         try {
-          const changed = { ...copy, ...publishChange(packet, given, ignoring(owner, 'authorizePublish')) };
-          return isDeepStrictEqual({ ...will, ...changed }, { ...will }) ? will : changed;
+          const changed = { ...will, ...publishChange(packet, given, ignoring(owner, 'authorizePublish')) };
+          return isDeepStrictEqual(changed, { ...will }) ? will : ownWill(changed);
         } catch (invalid) {
           if (client) owner.warn(undefined, `authorizePublish left an invalid will: ${asError(invalid).message}`);
           return 'invalid';

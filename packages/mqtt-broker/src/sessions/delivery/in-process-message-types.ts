@@ -11,7 +11,7 @@ export interface LocalMessage {
   readonly messageExpiryInterval?: number | undefined;
 }
 
-/** A message passed to an in-process listener. The listener may retain the payload. */
+/** A message passed to an in-process listener, which gets its own copy, or to `onDeliver`, which must not change it. */
 export interface DeliveredMessage {
   readonly topicName: string;
   readonly payload: Buffer;
