@@ -23,7 +23,9 @@ async function appendAndOverwrite(storage: ShardStorage, payloads: readonly Buff
 
 async function intactSizes(storage: ShardStorage, payloads: readonly Buffer[]): Promise<number[]> {
   const { records } = await storage.read(SHARD, { from: parseOffset(0) });
-  return records.filter(({ offset, payload }) => payloads[offset]?.equals(payload)).map(({ payload }) => payload.length);
+  return records
+    .filter(({ offset, payload }) => payloads[offset]?.equals(payload))
+    .map(({ payload }) => payload.length);
 }
 
 it.each([

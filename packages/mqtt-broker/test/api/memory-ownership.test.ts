@@ -11,7 +11,7 @@ import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { crc32 } from '@robustmq/stdx/crc32';
-import { until } from '@robustmq/stdx/internal/waits';
+import { eventually, until } from '@robustmq/stdx/internal/waits';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { connect } from '../../src/client/index.js';
 import {
@@ -117,7 +117,12 @@ async function open(options: CreateBrokerOptions = {}): Promise<Broker> {
 function tunnel(): readonly [near: Duplex, far: Duplex] {
   const end = (other: () => Duplex): Duplex =>
     new Duplex({
+      allowHalfOpen: false,
       read: () => {},
+      final: (ended) => {
+        other().push(null);
+        ended();
+      },
       writev: (chunks, written) => {
         for (const { chunk } of chunks) other().push(chunk);
         setImmediate(written);
@@ -193,68 +198,66 @@ describe('a transport may keep what was written to it', () => {
     return { ca: authority.cert, tls: { certificates: [files] } };
   })();
 
-  const TRANSPORTS: Record<string, () => Promise<{ broker: Broker; dial: () => Duplex | Promise<Duplex> }>> = {
+  /** Each starts a broker, and returns a function that connects to it. */
+  const TRANSPORTS: Record<string, () => Promise<() => Duplex | Promise<Duplex>>> = {
     TCP: async () => {
       const broker = await open({ port: 0 });
-      return { broker, dial: () => connectTcp(portOf(broker), host) };
+      return () => connectTcp(portOf(broker), host);
     },
     TLS: async () => {
       const { ca, tls } = await certificate;
       const broker = await open({ listeners: [{ kind: 'tls', host, port: 0, tls }] });
-      return { broker, dial: () => connectTls({ host, port: portOf(broker), ca, servername: 'localhost' }) };
+      return () => connectTls({ host, port: portOf(broker), ca, servername: 'localhost' });
     },
     WebSocket: async () => {
       const broker = await open({ listeners: [{ kind: 'ws', host, port: 0 }] });
-      return { broker, dial: () => createWebSocketStream(new WebSocket(broker.addresses[0]?.url ?? '', 'mqtt')) };
+      return () => createWebSocketStream(new WebSocket(broker.addresses[0]?.url ?? '', 'mqtt'));
     },
     'acceptStream()': async () => {
       const broker = await open();
-      return { broker, dial: () => streamTo(broker) };
+      return () => streamTo(broker);
     },
     'web streams, as of QUIC': async () => {
       const broker = await open();
-      const dial = () => {
+      return () => {
         const [up, down] = [new TransformStream(), new TransformStream({}, {}, { highWaterMark: 10_000 })];
         const near = new WebStreamDuplex({ readable: up.readable, writable: down.writable });
         broker.acceptStream(near, MEMORY_PEER);
         return new WebStreamDuplex({ readable: down.readable, writable: up.writable });
       };
-      return { broker, dial };
     },
     'attachWebSocket() on a tunnel': async () => {
       const broker = await open();
       const server = createServer();
       broker.attachWebSocket(server);
-      const dial = async () => {
+      return async () => {
         const [near, far] = tunnel();
         server.emit('connection', Object.assign(near, { remoteAddress: host, setKeepAlive: () => {} }));
         const socket = new WebSocket(`ws://${host}/mqtt`, 'mqtt', { createConnection: () => far as never });
         await once(socket, 'open');
         return createWebSocketStream(socket);
       };
-      return { broker, dial };
     },
     'a listener process': async () => {
       const broker = await open();
-      const dial = () => {
+      return () => {
         const [near, far] = tunnel();
         broker.accept(simulateListenerProcess(new StreamTransport(near, 'tcp', MEMORY_PEER), { later: setImmediate }));
         return far;
       };
-      return { broker, dial };
     },
   };
 
   it.each(Object.entries(TRANSPORTS))('%s', async (_name, start) => {
-    const { broker, dial } = await start();
+    const dial = await start();
     // Small messages follow each large one, so that they wait in the broker's memory while the socket is busy.
     const sizes = SIZES.flatMap((bytes) => [bytes, 100, 200]);
     const clients = [];
     for (const topic of ['a', 'b'])
       clients.push({ sent: messagesOf(sizes, topic), reader: (await Reader.open(await dial(), `${topic}/#`)).stall() });
     const publisher = await Reader.open(await dial());
-    for (let n = 0; n < sizes.length; n += 3) await publisher.publishAll(clients.flatMap(({ sent }) => sent.slice(n, n + 3)));
-    await until(() => broker.stats.messagesSent >= sizes.length);
+    for (let n = 0; n < sizes.length; n += 3)
+      await publisher.publishAll(clients.flatMap(({ sent }) => sent.slice(n, n + 3)));
     for (const { sent, reader } of clients) expect(await reader.read(sent.length)).toEqual(summariesOf(sent));
   });
 });
@@ -288,7 +291,7 @@ describe('what an application passes in is its own again when the call returns',
       return native(client);
     },
     'aedes.publish()': (broker) => (message) => lendToAedes(message, broker.aedes),
-    'client.publish() of aedes': (broker) => (message) => lendToAedes(message, Object(broker.aedes.clients.reader)),
+    'client.publish() of aedes': (broker) => (message) => lendToAedes(message, Object(broker.aedes.clients['reader'])),
     'aedes.publish() of a plug-in': (broker) => deferred(broker, (aedes) => (message) => lendToAedes(message, aedes)),
     'broker.publish() of a plug-in': (broker) => deferred(broker, (aedes) => native(aedes.broker)),
   };
@@ -313,7 +316,11 @@ describe('what an application passes in is its own again when the call returns',
       queueMicrotask(() => scratch.get(payload.length)?.fill(0));
     };
     if (handler === 'authorizePublish') broker.aedes.authorizePublish = (_, packet, done) => done(void assign(packet));
-    else broker.aedes.authorizeForward = (_, packet) => (assign(packet), packet);
+    else
+      broker.aedes.authorizeForward = (_, packet) => {
+        assign(packet);
+        return packet;
+      };
     const reader = await Reader.open(streamTo(broker), 't/#');
     await (await Reader.open(streamTo(broker))).publishAll(sent.map((one) => ({ ...one, payload: Buffer.from('?') })));
     expect(await reader.read(sent.length)).toEqual(summariesOf(sent));
@@ -397,6 +404,23 @@ describe('what an application is handed is its own', () => {
     const stored: Content[] = [];
     for await (const message of broker.consume('t/#', { from: 'earliest', until: 'now' })) stored.push(message);
     expect(summariesOf(stored)).toEqual(expected);
+  });
+
+  it('queues.deadLetters()', async () => {
+    const broker = await open();
+    const sent = messagesOf(SIZES);
+    await broker.work('queue', 't/#', () => Promise.reject(new Error('it fails')), {
+      concurrency: 1,
+      deliveriesMax: 1,
+    });
+    for (const message of sent) await broker.publish({ ...message, qos: 1 });
+    const list = () => broker.queues.deadLetters('queue', { limit: sent.length });
+    await eventually(async () => expect((await list()).total).toBe(sent.length));
+    const { items } = await list();
+    const expected = summariesOf(sent.slice(0, items.length));
+    expect(summariesOf(items)).toEqual(expected);
+    for (const item of items) overwrite(item);
+    expect(summariesOf((await list()).items)).toEqual(expected);
   });
 
   it('published and the listeners of publish share one packet, also for a topic that begins with $', async () => {
