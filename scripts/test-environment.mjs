@@ -32,6 +32,7 @@ export default class Environment extends TestEnvironment {
   async setup() {
     await super.setup();
     runInContext(`const { ${BUILT_INS} } = globalThis;`, this.getVmContext());
+    this.global[Symbol.for('robustmq.overwritesReleasedMemory')] = true;
     this.global[Symbol.for('robustmq.startTestTimeout')] = (expire) => this.#startTimeout(expire);
     this.global[Symbol.for('robustmq.describeFile')] = (name, load, jest) => this.#describeFile(name, load, jest);
   }

@@ -15,6 +15,7 @@ import type { MemoryMeta } from '@robustmq/meta-raft/testing';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { AppendRecord, AppendResult, Offset, Producer, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
@@ -279,7 +280,8 @@ export class CrashWorkload {
 
   #newRecords(name: string): AppendRecord[] {
     return Array.from({ length: this.#prng.between(1, 3) }, () => {
-      const payload = Buffer.from(`${name}-${this.#values++}-${'x'.repeat(this.#prng.between(0, 150))}`);
+      const label = `${name}-${this.#values++}`;
+      const payload = Buffer.from(labelledPayload(label, label.length + 1 + this.#prng.between(0, 150)));
       return this.#prng.chance(0.8) ? { key: `k${this.#prng.between(0, 9)}`, payload } : { payload, tags: ['t'] };
     });
   }

@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { createPrng } from '@robustmq/stdx/prng';
 import { plant } from './fault-switch.js';
 import { randomFunctions } from './random-functions.js';
+import { OVERWRITE_RELEASED_MEMORY } from './released-memory.js';
 import type { Job, SeedReport } from './simulator.mjs';
 
 export interface SeedOptions extends Pick<Job, 'cluster' | 'plant'> {
@@ -20,6 +21,7 @@ type Simulate = (options: SeedOptions) => Promise<SeedReport>;
 
 /** Runs the jobs of the parent process (simulator.mjs), and responds to each with its reports and then `isDone`. */
 export async function runSeeds(simulate: Simulate, { handlesRejections = false } = {}): Promise<never> {
+  Object.assign(globalThis, OVERWRITE_RELEASED_MEMORY);
   for (;;) {
     const [job] = await once(process, 'message');
     await runJob(handlesRejections ? simulate : (options) => runSeed(simulate, options), job);

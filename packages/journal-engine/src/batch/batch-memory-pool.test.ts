@@ -33,6 +33,16 @@ it('reuses a slab only after all of its buffers are released', () => {
   expect(slabs.size).toBeLessThanOrEqual(3);
 });
 
+it('overwrites a released slab under test', () => {
+  const part = new BatchMemoryPool(0).take(5);
+  part?.buffer.write('batch');
+  part?.slab.hold();
+  part?.slab.release();
+  expect(String(part?.buffer)).toBe('batch');
+  part?.slab.release();
+  expect(part?.buffer.toString('hex')).toBe('dddddddddd');
+});
+
 it('does not pool a batch that would fill a slab', () => {
   expect(new BatchMemoryPool(0).take(30 * KiB)).toBeUndefined();
   expect(new BatchMemoryPool(64 * KiB * KiB).take(5 * KiB * KiB)?.buffer).toHaveLength(5 * KiB * KiB);

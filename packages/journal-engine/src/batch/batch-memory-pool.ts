@@ -18,6 +18,9 @@ const SLAB_BYTES_MAX = 16 * 1024 * 1024;
 const BATCHES_PER_SLAB_MIN = 3;
 /** Batches are released in allocation order, so one slab becomes free while another fills up. */
 const FREE_SLABS_MAX = 2;
+/** Tests set this global, because a slab that is released too early looks valid until it is reused. */
+const OVERWRITES_RELEASED = Symbol.for('robustmq.overwritesReleasedMemory');
+const RELEASED_BYTE = 0xdd;
 
 /** A reference-counted buffer that holds consecutive batches. */
 export class Slab {
@@ -51,6 +54,7 @@ export class BatchMemoryPool {
   #used = 0;
   #free: Slab[] = [];
   readonly #unpooled = new BufferSlabAllocator();
+  readonly #overwritesReleased = Reflect.get(globalThis, OVERWRITES_RELEASED) === true;
 
   /** `cachedBytesMax` is the total size of the cached batches. */
   constructor(cachedBytesMax: number) {
@@ -87,6 +91,7 @@ export class BatchMemoryPool {
 
   #onFree(slab: Slab): void {
     assert(slab.isFree, 'a slab is reused only when it has no references');
+    if (this.#overwritesReleased) slab.bytes.fill(RELEASED_BYTE);
     const isWorthKeeping = slab !== this.#filling && slab.bytes.length === this.#slabBytesMax;
     if (isWorthKeeping && this.#free.length < FREE_SLABS_MAX) this.#free.push(slab);
   }

@@ -5,6 +5,7 @@
 //   - A server exits only if it is stopped, lacks its peers, or has a reason to be refused.
 //   - A graceful shutdown ends in time.
 
+import { OVERWRITE_RELEASED_MEMORY } from '../released-memory.js';
 import type { Release } from '../simulator.mjs';
 import type { Run } from './run.js';
 import { type Exit, Machine, type SimProcess } from './runtime/machine.js';
@@ -230,7 +231,12 @@ export class ClusterNode {
       String(value),
     ]);
     this.writeFile();
-    const globals = { ...invocation.globals, plantedFault: this.#deps.run.plantedFault, [SELECTED_APP]: this.app };
+    const globals = {
+      ...invocation.globals,
+      ...OVERWRITE_RELEASED_MEMORY,
+      plantedFault: this.#deps.run.plantedFault,
+      [SELECTED_APP]: this.app,
+    };
     const { bundle, metaOnly = bundle } = this.program();
     const file = this.app === 'meta-only' ? metaOnly : bundle;
     return spawn(this.machine, file, { ...invocation, globals, env: Object.fromEntries(variables) });

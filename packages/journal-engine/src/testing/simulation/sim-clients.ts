@@ -7,6 +7,7 @@
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import type { Prng } from '@robustmq/stdx/prng';
 import {
   type AppendRecord,
@@ -287,8 +288,10 @@ export class SimClients {
   #newRecords(shard: ShardId, kind: 'once' | 'any' | 'probe', prng = this.#deps.prng): AppendRecord[] {
     const hasKeys = this.#history(shard) instanceof CompactedShardChecker;
     return Array.from({ length: prng.between(1, 3) }, () => {
-      const filler = 'x'.repeat(prng.between(0, this.#deps.recordBytesMax));
-      const payload = Buffer.from(`${kind}-${this.#values++}|${filler}`);
+      const label = `${kind}-${this.#values++}`;
+      const payload = Buffer.from(
+        labelledPayload(label, label.length + 1 + prng.between(0, this.#deps.recordBytesMax)),
+      );
       if (!hasKeys) return { payload };
       const isTombstone = kind === 'once' && prng.chance(0.2);
       return { key: `key-${prng.between(1, KEYS)}`, payload: isTombstone ? Buffer.alloc(0) : payload };

@@ -1,6 +1,7 @@
 // A client that reads one shard, sequentially or from random offsets. It commits its offset and checks that the commit
 // is preserved.
 
+import { checkedLabelOf } from '@robustmq/stdx/internal/payloads';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
 import type { HistoryRecorder } from '../history-anomaly-checker.js';
@@ -80,7 +81,7 @@ export class SimReader {
   }
 }
 
-/** Returns the value in a payload, without the padding. */
+/** Returns the value in a payload. Throws if any of its bytes is wrong. */
 export function textOf(payload: Uint8Array): string {
-  return payload.toString().split('|')[0] ?? '';
+  return checkedLabelOf(payload.toString());
 }
