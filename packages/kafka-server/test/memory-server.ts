@@ -15,6 +15,7 @@ import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/
 import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
+import { WrittenBytes } from '@robustmq/stdx/internal/payloads';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
 import type { Limits } from '../src/api/runtime.js';
@@ -35,6 +36,7 @@ export class MemoryClient implements ClientTransport {
   readonly #frames = new FrameSplitter();
   #receiver: TransportReceiver | undefined;
   #wake = () => {};
+  readonly #written = new WrittenBytes();
 
   constructor(peer: PeerAddress) {
     this.peer = peer;
@@ -50,16 +52,21 @@ export class MemoryClient implements ClientTransport {
 
   write(bytes: Buffer): void {
     if (!this.isReading) this.pendingBytes += bytes.length;
+    this.#written.add(bytes);
     this.#frames.push(bytes);
     this.#wake();
   }
 
   destroy(): void {
     this.isClosed = true;
+    this.#written.close();
     this.#wake();
   }
 
-  writeAll = (chunks: readonly Buffer[]) => this.write(Buffer.concat(chunks));
+  writeAll(chunks: readonly Buffer[]): void {
+    for (const chunk of chunks) this.write(chunk);
+  }
+
   pause = () => {};
   resume = () => {};
   end = () => this.destroy();

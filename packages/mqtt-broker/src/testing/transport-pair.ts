@@ -1,5 +1,6 @@
 // An in-memory connection between two brokers in one process. Writes are delivered in a later event-loop iteration.
 
+import { WrittenBytes } from '@robustmq/stdx/internal/payloads';
 import type { ClientTransport, TransportReceiver } from '../network/transport/transport.js';
 import { MEMORY_PEER } from './memory-transport.js';
 
@@ -23,6 +24,7 @@ class TransportEnd implements ClientTransport {
   #state: 'open' | 'closed' = 'open';
   /** Bytes received before open() was called. */
   #early: Buffer[] = [];
+  readonly #written = new WrittenBytes();
 
   constructor(later: (deliver: () => void) => void) {
     this.#later = later;
@@ -35,12 +37,14 @@ class TransportEnd implements ClientTransport {
   }
 
   write(bytes: Buffer): void {
-    const copy = Buffer.from(bytes);
-    if (this.#state === 'open') this.#later(() => this.peerEnd?.receive(copy));
+    this.writeAll([bytes]);
   }
 
   writeAll(chunks: readonly Buffer[]): void {
-    this.write(Buffer.concat(chunks));
+    if (this.#state !== 'open') return;
+    for (const chunk of chunks) this.#written.add(chunk);
+    const kept = [...chunks];
+    this.#later(() => this.peerEnd?.receive(Buffer.concat(kept)));
   }
 
   receive(bytes: Buffer): void {
@@ -62,6 +66,7 @@ class TransportEnd implements ClientTransport {
     this.#later(() => {
       this.#gone();
       this.peerEnd?.destroy();
+      this.#written.close();
     });
   }
 

@@ -1,6 +1,7 @@
 // The client side of a SessionPort. It exchanges decoded packets over the real write buffer and codec.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { WrittenBytes } from '@robustmq/stdx/internal/payloads';
 import type {
   DetachReason,
   LinkToSession,
@@ -85,6 +86,11 @@ export class ScriptedClient {
     const decoder = new ClientFrameDecoder(this.#handler(), version);
     const late = new ClientFrameDecoder(this.#lateHandler(), version);
     const client = this;
+    const written = new WrittenBytes();
+    const write = (bytes: Buffer): void => {
+      written.add(bytes);
+      (this.state === 'closed' ? late : decoder).push(bytes);
+    };
     this.#writeBuffer = new ConnectionWriteBuffer(
       {
         kind: 'memory',
@@ -92,11 +98,9 @@ export class ScriptedClient {
         pendingBytes: 0,
         unsentBytes: 0,
         open: () => {},
-        write: (bytes) => {
-          (this.state === 'closed' ? late : decoder).push(Buffer.from(bytes));
-        },
+        write,
         writeAll: (chunks) => {
-          (this.state === 'closed' ? late : decoder).push(Buffer.concat(chunks));
+          for (const chunk of chunks) write(chunk);
         },
         pause: () => {},
         resume: () => {},

@@ -15,7 +15,7 @@ class RecordingTransport implements ClientTransport {
   readonly kind = 'memory';
   readonly peer = { address: 'memory', port: 0, scope: 'loopback' } as const;
   readonly writes: (readonly Buffer[])[] = [];
-  /** Copies, because buffers may be reused once nothing is pending. */
+  /** The chunks themselves, so that a later change of one shows in `bytes`. */
   readonly #taken: Buffer[] = [];
   pendingBytes = 0;
   unsentBytes = 0;
@@ -38,7 +38,7 @@ class RecordingTransport implements ClientTransport {
 
   writeAll(chunks: readonly Buffer[]): void {
     this.writes.push(chunks);
-    this.#taken.push(...chunks.map((chunk) => Buffer.from(chunk)));
+    this.#taken.push(...chunks);
     if (this.stuck) for (const chunk of chunks) this.pendingBytes += chunk.length;
   }
 }
