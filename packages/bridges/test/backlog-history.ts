@@ -8,12 +8,12 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryKafka } from './memory-kafka.js';
+import { payloadOf } from './payload-ids.js';
 import {
   behind,
   databaseTarget,
   kafkaTarget,
   oneWorker,
-  payloadOf,
   rateLimit,
   type Target,
   Uplink,

@@ -8,7 +8,8 @@ import { Duplex } from 'node:stream';
 import { at } from '@robustmq/stdx/at';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryKafka } from './memory-kafka.js';
-import { kafkaTarget, payloadOf, Uplink, webhookTarget } from './slow-targets.js';
+import { payloadOf } from './payload-ids.js';
+import { kafkaTarget, Uplink, webhookTarget } from './slow-targets.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
 interface Failover {

@@ -7,6 +7,7 @@
 //   - At the end, both brokers have the same retained messages.
 
 import type { TestClient } from '@robustmq/mqtt-broker/testing';
+import { checkedLabelOf, variedPayload } from '@robustmq/stdx/internal/payloads';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { TwoBrokers, taken } from './two-brokers.js';
 
@@ -35,7 +36,10 @@ class Device {
       this.#client = await this.#two.edge.connect({ clientId: 'device' });
     }
     const number = ++this.#last;
-    this.#underWay.set(this.#client.publish({ topicName, payload: String(number), qos: 1, retain }), number);
+    this.#underWay.set(
+      this.#client.publish({ topicName, payload: variedPayload(String(number)), qos: 1, retain }),
+      number,
+    );
   }
 
   /** Deletes a retained message by publishing an empty payload. */
@@ -107,7 +111,7 @@ export async function runHistory(seed: number): Promise<string | undefined> {
   const arrived = numbersOf(await allOf(two, two.cloud, 'reader'));
   const letters = await allOf(two, two.edge, 'letters');
   const retainedAt = ({ broker }: TwoBrokers['edge']) =>
-    KEYS.map((key) => String(broker.admin.topic(key).retained?.payload ?? 'none')).join();
+    KEYS.map((key) => checkedLabelOf(String(broker.admin.topic(key).retained?.payload ?? 'none'))).join();
   const first = new Set(arrived);
   const refused = new Set(numbersOf(letters));
   const missing = device.acknowledged.filter((number) => !first.has(number) && !refused.has(number));
@@ -138,4 +142,4 @@ async function allOf(two: TwoBrokers, broker: TwoBrokers['edge'], clientId: stri
 }
 
 const numbersOf = (packets: ReturnType<typeof taken>): number[] =>
-  packets.flatMap(({ payload }) => (payload.length === 0 ? [] : Number(payload)));
+  packets.flatMap(({ payload }) => (payload.length === 0 ? [] : Number(checkedLabelOf(payload))));

@@ -3,6 +3,7 @@
 import { Duplex } from 'node:stream';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
+import { idsIn } from './payload-ids.js';
 
 /** The leader has appended the records, but its replicas have not. */
 export const AFTER_APPEND = 20;
@@ -111,7 +112,7 @@ export class MemoryKafka {
     if (last.sequence === sequence && last.count === count) return 0;
     if (last.sequence + last.count !== sequence) return OUT_OF_ORDER;
     this.#lastBatches.set(key, { sequence, count });
-    const ids = Array.from(batch.toString('latin1').matchAll(/<(\w+)>/g), ([, id = '']) => id);
+    const ids = idsIn(batch.toString('latin1'));
     this.logs.set(name, [...(this.logs.get(name) ?? []), ...ids]);
     return 0;
   }

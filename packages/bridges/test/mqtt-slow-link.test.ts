@@ -1,13 +1,18 @@
 import { Duplex } from 'node:stream';
 import { expect, it, jest } from '@jest/globals';
+import { labelledPayload, labelOf } from '@robustmq/stdx/internal/payloads';
 import type { BridgeSettings } from '../src/index.js';
 import { PoisonDetector } from '../src/mqtt/poison-messages.js';
 import { TwoBrokers, taken } from './two-brokers.js';
 
 /** It takes 150 s on the link. */
-const LARGE = Buffer.alloc(300 * 1024);
+const LARGE_BYTES = 300 * 1024;
+const LARGE = labelledPayload('large', LARGE_BYTES);
 const BYTES_PER_SECOND = 2048;
 const ROUTES = { out: ['up/#'], in: ['down/#'] };
+
+const labelsAt = (reader: Parameters<typeof taken>[0]): string[] =>
+  taken(reader).map(({ payload }) => labelOf(payload));
 
 /** Starts a bridge whose writes disappear into an unlimited socket buffer. */
 async function startOnSlowLink(two: TwoBrokers, settings: Partial<BridgeSettings> = {}) {
@@ -62,7 +67,11 @@ it.each([
     await source.broker.publish({ topicName: `${way}/large`, payload: LARGE, qos });
     await two.edge.broker.publish({ topicName: 'up/small', payload: 'alarm', qos: 1 });
     await two.advance(100_000 + attempts * 100_000);
-    expect([taken(reader).length, link.connections.length, two.bridge.state.kind]).toEqual([1, attempts, 'connected']);
+    expect([labelsAt(reader), link.connections.length, two.bridge.state.kind]).toEqual([
+      ['large'],
+      attempts,
+      'connected',
+    ]);
   },
 );
 
@@ -74,20 +83,22 @@ it.each([
   const reader = await two.cloud.connect({ keepAlive: 0 });
   await reader.subscribe('up/#');
   const link = await startOnSlowLink(two, { max_qos });
-  for (let n = 0; n < 4; n++) await two.edge.broker.publish({ topicName: 'up/large', payload: LARGE, qos: 1 });
+  const labels = ['1', '2', '3', '4'];
+  for (const label of labels)
+    await two.edge.broker.publish({ topicName: 'up/large', payload: labelledPayload(label, LARGE_BYTES), qos: 1 });
   await two.advance(750_000);
-  expect([taken(reader).length, link.connections.length]).toEqual([4, connections]);
+  expect([labelsAt(reader), link.connections.length]).toEqual([labels, connections]);
 });
 
 it('the extra time survives a reconnect and a smaller message that is quick', async () => {
   await using two = await TwoBrokers.start();
   const link = await startOnSlowLink(two);
-  const upload = async (payload: Buffer, ms: number) => {
+  const upload = async (payload: string, ms: number) => {
     await two.edge.broker.publish({ topicName: 'up/large', payload, qos: 1 });
     await two.advance(ms);
   };
   await upload(LARGE, 300_000);
-  await upload(Buffer.alloc(20_000), 20_000);
+  await upload(labelledPayload('smaller', 20_000), 20_000);
   link.connections.pop()?.destroy();
   await upload(LARGE, 200_000);
   expect([two.bridge.stats.sent, link.connections.length]).toEqual([3, 2]);

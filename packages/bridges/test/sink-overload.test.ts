@@ -4,12 +4,12 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';
 import type { BridgeSettings, Sink } from '../src/index.js';
 import { MemoryKafka } from './memory-kafka.js';
+import { payloadOf } from './payload-ids.js';
 import { attempt, sinkMessage } from './sink-message.js';
 import {
   behind,
   kafkaTarget,
   oneWorker,
-  payloadOf,
   rateLimit,
   type Service,
   type Target,

@@ -2,7 +2,8 @@
 
 import { expect, it } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';
-import { payloadOf, rateLimit, type Service, webhookTarget } from './slow-targets.js';
+import { payloadOf } from './payload-ids.js';
+import { rateLimit, type Service, webhookTarget } from './slow-targets.js';
 import { TwoBrokers } from './two-brokers.js';
 
 /** Returns how many messages of a backlog arrive within the time. */

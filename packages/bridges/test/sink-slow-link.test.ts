@@ -3,7 +3,8 @@
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { SendQueue } from '../src/sinks/send-queue.js';
 import { MemoryKafka } from './memory-kafka.js';
-import { behind, kafkaTarget, payloadOf, type Target, Uplink, webhookTarget } from './slow-targets.js';
+import { payloadOf } from './payload-ids.js';
+import { behind, kafkaTarget, type Target, Uplink, webhookTarget } from './slow-targets.js';
 import { TwoBrokers } from './two-brokers.js';
 
 let two: TwoBrokers;

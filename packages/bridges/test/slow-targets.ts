@@ -9,10 +9,7 @@ import { KafkaSink } from '../src/kafka/kafka-sink.js';
 import type { HttpResponse } from '../src/webhook/http-post.js';
 import { type WebhookOptions, WebhookSink } from '../src/webhook/webhook-sink.js';
 import type { MemoryKafka } from './memory-kafka.js';
-
-/** A payload that the targets recognize by its id. */
-export const payloadOf = (id: number | string, bytes = 0): string => `<${id}>`.padEnd(bytes, 'x');
-const idsIn = (text: string): string[] => Array.from(text.matchAll(/<(\w+)>/g), ([, id = '']) => id);
+import { idsIn } from './payload-ids.js';
 
 /** An uplink whose transfers share its rate equally. */
 export class Uplink {
