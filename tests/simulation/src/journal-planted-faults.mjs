@@ -213,4 +213,14 @@ export const JOURNAL_PLANTED_FAULTS = [
     file: `${JOURNAL}/disk/recover-replicas.ts`,
     changes: [['copy.isPartial = isPartial;', 'copy.isPartial = false;']],
   },
+  {
+    name: 'slab-released-early',
+    what: 'a slab is released when its batches are in their file, although the cache still serves them',
+    from: 20,
+    file: `${JOURNAL}/disk/segment-flusher.ts`,
+    changes: [
+      ['batch.written = true;', 'batch.written = true; if (!segment.isDiscarded) batch.slab?.release();'],
+      ['if (!oldest.segment.isDiscarded) oldest.slab?.release();', '', `${JOURNAL}/shard/tail-cache.ts`],
+    ],
+  },
 ];

@@ -389,4 +389,11 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       ['return this.#ids.allocate();', 'for (let id = 1; ; id++) if (!this.#entries.has(id)) return id;'],
     ],
   },
+  {
+    name: 'consumer-shares-page',
+    what: 'consume() yields the payloads of a cached page, so a consumer changes them for other readers',
+    from: 401,
+    file: `${BROKER}/publishing/streams/in-process-consumers.ts`,
+    changes: [['copyOut.content(message);', 'message;']],
+  },
 ];

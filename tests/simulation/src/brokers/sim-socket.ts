@@ -6,6 +6,8 @@
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/mqtt-broker';
+import { at } from '@robustmq/stdx/at';
+import { WrittenBytes } from '@robustmq/stdx/internal/payloads';
 import { type SimLink, TURN_BYTES } from './sim-link.js';
 
 /** The size of the kernel send buffer. Beyond it, the application sees backpressure. */
@@ -47,6 +49,7 @@ export class SimSocket implements ClientTransport {
   /** In flight to the other end. */
   readonly #sent: Parcel[] = [];
   #sentBytes = 0;
+  readonly #written = new WrittenBytes();
   #sending = false;
   /** When the last bytes that have left on a link with a delay arrive. */
   #lastArrivalMs = 0;
@@ -101,14 +104,16 @@ export class SimSocket implements ClientTransport {
   }
 
   write(bytes: Buffer): void {
-    if (this.#state !== 'open') return;
-    this.#sentBytes += bytes.length;
-    this.#other.onWritten?.(Buffer.from(bytes));
-    this.#send({ kind: 'bytes', bytes: Buffer.from(bytes) }); // the caller may reuse its buffer
+    this.writeAll([bytes]);
   }
 
   writeAll(chunks: readonly Buffer[]): void {
-    this.write(Buffer.concat(chunks));
+    if (this.#state !== 'open') return;
+    for (const chunk of chunks) this.#written.add(chunk);
+    const bytes = chunks.length === 1 ? at(chunks, 0) : Buffer.concat(chunks); // one write arrives in one piece
+    this.#sentBytes += bytes.length;
+    this.#other.onWritten?.(bytes);
+    this.#send({ kind: 'bytes', bytes });
   }
 
   pause(): void {
@@ -155,6 +160,7 @@ export class SimSocket implements ClientTransport {
   }
 
   #gone(cause: string): void {
+    this.#written.close();
     const receiver = this.#receiver;
     this.#receiver = undefined;
     if (receiver) this.#later(() => receiver.onClose(cause));

@@ -8,6 +8,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import type { BrokerLife } from './broker-program.js';
 import { describe, type Message, matches, WILLS } from './history.js';
 import type { SimNode } from './sim-node.js';
+import { takeLabel } from './take-label.js';
 
 export interface StreamChangerDeps {
   readonly world: SimWorld;
@@ -72,12 +73,10 @@ export class StreamChanger {
       for (const { topicFilter, sinceMs = 0 } of active) {
         const fromMs = this.#deps.world.nowMs - (life.clock.wallTime() - sinceMs) + CLOCKS_MS;
         const stored = new Set<string>();
-        for await (const { payload } of broker.consume(topicFilter, {
-          from: 'earliest',
-          until: 'now',
-          include: 'active',
-        }))
-          stored.add(String(payload));
+        const options = { from: 'earliest', until: 'now', include: 'active' } as const;
+        // The second consumer reads the pages that the first has left in the cache.
+        for await (const { payload } of broker.consume(topicFilter, options)) takeLabel(payload);
+        for await (const { payload } of broker.consume(topicFilter, options)) stored.add(takeLabel(payload));
         const isOwed = ({ topic, qos, sentMs, ackedMs, expirySeconds }: Message) =>
           qos > 0 && ackedMs !== undefined && expirySeconds === 0 && sentMs > fromMs && matches(topicFilter, topic);
         const missing = messages.filter((message) => isOwed(message) && !stored.has(message.payload));

@@ -8,6 +8,7 @@ import type { RunningBroker, WorkContext } from '@robustmq/mqtt-broker';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { RESTART_MS } from '../brokers/sim-node.js';
+import { takeLabel } from '../brokers/take-label.js';
 import type { Entry } from './account.js';
 import type { Process } from './deployment.js';
 import type { QueueClients } from './queue-clients.js';
@@ -57,7 +58,7 @@ export class EmbeddedWorkers {
         .work(
           account.name,
           filter,
-          ({ payload }, context) => this.#handle(this.#queue.receive(String(payload)), context, process),
+          ({ payload }, context) => this.#handle(this.#queue.receive(takeLabel(payload)), context, process),
           options,
         )
         .catch((error: unknown) =>

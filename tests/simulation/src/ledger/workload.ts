@@ -1,5 +1,6 @@
 // Creates queues of random kinds. Each gets messages and a few random actions, and then keeps its backlog to the end.
 
+import { takeLabel } from '../brokers/take-label.js';
 import { Account } from './account.js';
 import { listDeadLetters } from './dead-letter-actions.js';
 import { enabled } from './features.js';
@@ -53,7 +54,7 @@ export class Workload {
         for await (const { topicName, payload } of broker.consume('$refused/#', { from: 'earliest', until: 'now' })) {
           const entry = queues
             .find(({ account, isPersistent }) => isPersistent && account.isNamed(topicName))
-            ?.receive(String(payload));
+            ?.receive(takeLabel(payload));
           if (entry) entry.isDeadLetter = true;
         }
       });
@@ -70,7 +71,7 @@ export class Workload {
     };
     while (!(await queue.visit({ accepts: Number.POSITIVE_INFINITY, during })));
     if (queue.isPersistent || !(queue.workers || this.#deps.features.has('dead letters'))) return;
-    for (const { payload } of await listDeadLetters(queue)) queue.receive(String(payload)).isDeadLetter = true;
+    for (const { payload } of await listDeadLetters(queue)) queue.receive(takeLabel(payload)).isDeadLetter = true;
   }
 
   async #useQueue(): Promise<void> {

@@ -3,6 +3,7 @@
 // Invariant: a dead letter has the id under which the worker saw its job.
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import { takeLabel } from '../brokers/take-label.js';
 import type { QueueDeps } from '../ledger/queue-clients.js';
 import { jobIdOf, stayInGroup } from './mqtt-worker.js';
 import { quiet, Series } from './series.js';
@@ -23,8 +24,9 @@ export async function checkDeadLetterIds(deps: QueueDeps, isOver: () => boolean)
   await deployment.command(async ({ queues }) => {
     for (const { id, payload } of (await queues.deadLetters('payments')).items) {
       count('dead letter ids');
-      const seen = ids.get(String(payload)) ?? id;
-      if (id !== seen) violate(`the job ${payload} had the id ${seen}, but its dead letter has ${id}`);
+      const job = takeLabel(payload);
+      const seen = ids.get(job) ?? id;
+      if (id !== seen) violate(`the job ${job} had the id ${seen}, but its dead letter has ${id}`);
     }
   });
 }

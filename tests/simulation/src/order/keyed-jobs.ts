@@ -11,7 +11,9 @@ import type { RunningBroker, WorkContext } from '@robustmq/mqtt-broker';
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
 import { CodedError } from '@robustmq/stdx/coded-error';
+import { checkedLabelOf } from '@robustmq/stdx/internal/payloads';
 import { RESTART_MS } from '../brokers/sim-node.js';
+import { takeLabel } from '../brokers/take-label.js';
 import type { Process } from '../ledger/deployment.js';
 import type { QueueDeps } from '../ledger/queue-clients.js';
 import { jobIdOf, stayInGroup } from './mqtt-worker.js';
@@ -93,7 +95,7 @@ export class KeyedJobs {
     let ids: string[] = [];
     await this.#deps.deployment.command(async ({ queues }) => {
       const { items } = await queues.deadLetters('workers', { topicFilter });
-      for (const { id, payload } of items) this.#checkId(String(payload), id);
+      for (const { id, payload } of items) this.#checkId(checkedLabelOf(payload), id);
       ids = items.toSorted((a, b) => Buffer.compare(a.payload, b.payload)).map(({ id }) => id);
     });
     return ids;
@@ -110,7 +112,7 @@ export class KeyedJobs {
   #work(process: Process, broker: RunningBroker): void {
     const handler = async ({ payload }: { readonly payload: Buffer }, { jobId: id, signal }: WorkContext) => {
       const isLost = () => signal.aborted || process.hasEnded;
-      const outcome = await this.#run({ payload: String(payload), id, isLost });
+      const outcome = await this.#run({ payload: takeLabel(payload), id, isLost });
       await new Promise<void>((resolve) => process.clock.setImmediate(resolve)); // never, if the process has ended
       if (outcome === 'failed') throw new Error('the job fails');
     };

@@ -41,9 +41,12 @@ async function publishInBursts(series: Series, deps: QueueDeps): Promise<void> {
   const { prng, deployment, pause, count, violate } = deps;
   const { topic, length } = series;
   const { client, isLost } = await connectToAny(deps, { clientId: `publisher of ${topic}`, username: BURST_USER });
-  const payloads = Array.from({ length }, (_, value) => `${topic} ${value}`.padEnd(prng.pick([0, 0, 700])));
+  const contents = Array.from({ length }, (_, value) => ({
+    payload: `${topic} ${value}`,
+    bytes: prng.pick([0, 0, 700]),
+  }));
   for (let reason: ReasonCode | undefined = ReasonCode.quotaExceeded; reason === ReasonCode.quotaExceeded; ) {
-    const requests = payloads.slice(series.acknowledged).map((payload) => client.publish({ topic, payload, qos: 1 }));
+    const requests = contents.slice(series.acknowledged).map((one) => client.publish({ topic, ...one, qos: 1 }));
     const reasons = (await deployment.response(Promise.all(requests), isLost)) ?? [];
     const failed = reasons.findIndex((one) => one !== ReasonCode.success);
     series.acknowledged += failed < 0 ? reasons.length : failed;

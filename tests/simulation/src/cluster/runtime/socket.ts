@@ -83,7 +83,7 @@ export class Socket extends Duplex {
         if (this.route && this.bytesWritten < OPENING_BYTES)
           this.route.opening = (this.route.opening ?? '') + chunk.toString('latin1', 0, OPENING_BYTES);
         this.bytesWritten += chunk.length;
-        if (chunk.length > 0) wire.write(chunk);
+        if (chunk.length > 0) wire.write(Buffer.from(chunk)); // as the kernel does, before the callback
       }
       this.#idle?.refresh();
       done();

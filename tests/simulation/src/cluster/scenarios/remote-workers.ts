@@ -10,6 +10,7 @@ import { createHmac } from 'node:crypto';
 import type { Client, connect as connectClient, WorkHandler } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { type Cluster, IDENTICAL, times } from '../cluster.js';
 import { form, heal } from '../healing.js';
 import { Machine, type SimProcess } from '../runtime/machine.js';
@@ -109,7 +110,7 @@ async function restartNodesUnderKeyedJobs(team: Team): Promise<void> {
     while (!isOver) await Promise.all([...Array.from({ length: prng.pick([1, 20]) }, addNext), run.pause(1_500)]);
   };
   const produced = produce().catch(run.violate);
-  await add(await team.start(), 'upload', 'x'.repeat(200_000));
+  await add(await team.start(), 'upload', labelledPayload('upload', 200_000));
   for (const node of cluster.with('broker')) {
     await run.pause(prng.between(0, 3_000));
     run.tell(node.name, 'restarts');

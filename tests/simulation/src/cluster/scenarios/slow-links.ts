@@ -37,7 +37,7 @@ async function offlineDevice(stage: Stage, parts: Parts, node: ClusterNode) {
   };
 }
 
-const firmware = (bytes: number) => ({ topic: 'firmware', payload: 'image'.padEnd(bytes), qos: 1 }) as const;
+const firmware = (bytes: number) => ({ topic: 'firmware', payload: 'image', bytes, qos: 1 }) as const;
 
 export const SLOW_LINKS: Readonly<Record<string, Scenario>> = {
   'large-message-on-narrow-links': async (stage) => {
