@@ -6,8 +6,10 @@
 //   - Every acknowledged message reached every persistent subscriber.
 //   - Every QoS 2 message reached the QoS 2 subscriber exactly once.
 //   - The messages of each publisher and topic arrived in order, ignoring QoS 1 duplicates.
+//   - Every byte of every message was the one that was published.
 //   - Every session was present after every reconnect.
 
+import { labelOf, variedPayload } from '@robustmq/stdx/internal/payloads';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { MqttClient } from 'mqtt';
 import { connectToAny } from './clients.js';
@@ -46,6 +48,8 @@ export const LIGHT: LoadOptions = { pauseMs: 500, maxPauseMs: 2_000, window: 6 }
 
 const TOPICS_PER_PUBLISHER = 3;
 const PAUSE_PER_LATENCY = 4;
+/** The publisher and the number of a message. */
+const LABEL = /^p\dq\d:\d+$/;
 
 interface PublisherPlan {
   readonly id: string;
@@ -96,7 +100,7 @@ class Publisher {
       const payload = `${id}:${sequence}`;
       const sentMs = performance.now();
       const outcome = await this.#client
-        .publishAsync(`${topic}/${sequence % TOPICS_PER_PUBLISHER}`, payload, { qos })
+        .publishAsync(`${topic}/${sequence % TOPICS_PER_PUBLISHER}`, variedPayload(payload), { qos })
         .then(() => 'acknowledged', outcomeOf);
       if (outcome === 'acknowledged') this.acknowledged.push(payload);
       else if (outcome === 'refused') this.refused++;
@@ -178,7 +182,7 @@ export class CheckedLoad implements AsyncDisposable {
 
   /** Returns the acknowledged messages that are not among these payloads. */
   missingFrom(payloads: readonly string[]): string[] {
-    const found = new Set(payloads);
+    const found = new Set(payloads.map(labelOf));
     return this.#publishers.flatMap(({ acknowledged }) => acknowledged.filter((payload) => !found.has(payload)));
   }
 
@@ -253,7 +257,7 @@ export class CheckedLoad implements AsyncDisposable {
 async function subscribe(client: MqttClient, filter: string, qos: 1 | 2): Promise<Subscriber> {
   const subscriber: Subscriber = { qos, got: [], last: new Map() };
   client.on('message', (topic, content) => {
-    const payload = content.toString();
+    const payload = labelOf(content);
     subscriber.got.push({ topic, payload });
     const [id = '', sequence] = payload.split(':');
     subscriber.last.set(id, Number(sequence));
@@ -291,6 +295,7 @@ function faultsOf({ qos, got }: Subscriber, publishers: readonly Publisher[]): s
   const newest = new Map<string, number>();
   const seen = new Set<string>();
   for (const { topic, payload } of got) {
+    if (!LABEL.test(payload)) faults.push(`the subscriber at QoS ${qos} got ${payload} on ${topic}`);
     const isExact = qos === 2 && /q2:/.test(payload);
     if (seen.has(payload)) {
       if (isExact) faults.push(`${payload}, published at QoS 2, came twice to the subscriber at QoS 2`);

@@ -4,9 +4,10 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
+import { checkedLabelOf, labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { connect, DASHBOARD, received, resume } from './clients.js';
 
-export const IMAGE = Buffer.alloc(MiB / 4);
+export const IMAGE_BYTES = MiB / 4;
 const CLIENT = { protocolVersion: 5, reconnectPeriod: 0 } as const;
 
 export async function publish(url: string, topic: string, payloads: readonly string[]): Promise<void> {
@@ -50,13 +51,16 @@ export async function leaveSession(url: string, clientId: string, filter: string
 export async function publishTraffic(url: string, count: number): Promise<string[]> {
   await leaveSession(url, 'valve', 'valve');
   const recorder = await connect(url, { ...DASHBOARD, clientId: 'recorder' });
+  const images = received(recorder);
   await recorder.subscribeAsync('camera', { qos: 1 });
   const commands = Array.from({ length: count }, (_, i) => String(i));
   for (const command of commands) {
     await recorder.publishAsync('valve', command, { qos: 1 });
-    for (let i = 0; i < 4; i++) await recorder.publishAsync('camera', IMAGE, { qos: 1 });
+    for (let i = 0; i < 4; i++)
+      await recorder.publishAsync('camera', labelledPayload(`${command}.${i}`, IMAGE_BYTES), { qos: 1 });
   }
   await recorder.endAsync();
+  for (const image of images.payloads) checkedLabelOf(image);
   return commands;
 }
 

@@ -2,6 +2,7 @@
 // All are stock clients that fail over to the next node.
 
 import { systemClock } from '@robustmq/stdx/clock';
+import { checkedLabelOf, variedPayload } from '@robustmq/stdx/internal/payloads';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { cleanups, DASHBOARD } from './clients.js';
 
@@ -32,7 +33,7 @@ export class SteadyFeed {
         if (client === dashboard && !sessionPresent) this.#session = 'lost';
       });
     dashboard.on('message', (_topic, payload) => {
-      this.#received.add(payload.toString());
+      this.#received.add(checkedLabelOf(payload));
       this.#onNews();
     });
     this.#feeding = presses.map((press, number) => this.#feed(press, number));
@@ -89,7 +90,7 @@ export class SteadyFeed {
     for (let i = 0; this.#state === 'feeds'; i++) {
       this.#published[number] = i + 1;
       const payload = this.#payload(number, i);
-      const outcome = await press.publishAsync('plant/press', payload, { qos: 1 }).then(
+      const outcome = await press.publishAsync('plant/press', variedPayload(payload), { qos: 1 }).then(
         () => 'acknowledged',
         () => 'refused', // rejected with a reason code, so not counted
       );

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { S3ObjectStore } from '../../../packages/storage-adapter/src/s3/s3-tier-object-store.js';
 import { findMinio, MinioServer } from '../../../packages/storage-adapter/test/minio-server.js';
 import { cleanUp, cleanups, resume } from '../src/clients.js';
@@ -14,7 +15,7 @@ import { repositoryRoot, runCommand, ServerProcess } from '../src/server-process
 const PAGE = 'docs/backup.md';
 const LOCATION = 's3://my-bucket/robustmq';
 const CREATE = `robust-server backups add --to ${LOCATION}`;
-const PAYLOADS = Array.from({ length: 600 }, (_, at) => `${at} ${'x'.repeat(10_000)}`);
+const PAYLOADS = Array.from({ length: 600 }, (_, at) => labelledPayload(`${at}`, 10_000));
 
 afterEach(cleanUp);
 

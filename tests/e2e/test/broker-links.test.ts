@@ -2,6 +2,7 @@
 
 import { constants } from 'node:http2';
 import { afterEach, expect, it } from '@jest/globals';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, received } from '../src/clients.js';
 import { launcherOf } from '../src/earlier-server.js';
@@ -43,7 +44,7 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
   const sent: string[] = [];
   const publish = () => {
     for (let n = 0; n < 100; n++) {
-      const payload = String(sent.length).padEnd(1_000);
+      const payload = labelledPayload(`${sent.length}`, 1_000);
       sent.push(payload);
       for (const [index, client] of clients.entries()) client.publish(`to/${1 - index}`, payload, { qos: 1 });
     }

@@ -5,10 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { until } from '../src/eventually.js';
-import { expectCommands, IMAGE, leaveSession, publishTraffic, segmentBytes } from '../src/queued-traffic.js';
+import { expectCommands, IMAGE_BYTES, leaveSession, publishTraffic, segmentBytes } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 import { canMount, leaveFree, mountSmall, unmount } from '../src/small-disk.js';
@@ -64,8 +65,8 @@ afterEach(cleanUp);
 
     await leaveSession(url, 'old archive', 'video');
     const publisher = await connect(url, {});
-    for (let bytes = 0; bytes < 20 * MiB; bytes += IMAGE.length)
-      await publisher.publishAsync('video', IMAGE, { qos: 1 });
+    for (let bytes = 0; bytes < 20 * MiB; bytes += IMAGE_BYTES)
+      await publisher.publishAsync('video', labelledPayload(`${bytes}`, IMAGE_BYTES), { qos: 1 });
     // A round first frees the remaining delivered messages.
     await until(async () => {
       const isCompacted = segmentBytes(disk) > 20 * MiB && segmentBytes(disk) < 24 * MiB;

@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
 import { until } from '../src/eventually.js';
@@ -16,7 +17,7 @@ afterEach(cleanUp);
 const isPossible = canMount();
 if (!isPossible) process.stderr.write('skipped: a start on a full disk, because no file system can be mounted here\n');
 
-const MESSAGES = Array.from({ length: 40 }, (_, i) => `${i} ${'x'.repeat(10_000)}`);
+const MESSAGES = Array.from({ length: 40 }, (_, i) => labelledPayload(`${i}`, 10_000));
 
 interface Place {
   readonly dataPath: string;

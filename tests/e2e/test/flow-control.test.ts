@@ -2,6 +2,7 @@
 // between regions.
 
 import { afterEach, expect, it } from '@jest/globals';
+import { checkedLabelOf, labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { cleanUp, connect, received } from '../src/clients.js';
 import { HoldingProxy } from '../src/holding-proxy.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -40,23 +41,26 @@ it('brokers, appends and replication keep megabytes in flight, and transfers in 
   // QoS 0 waits for no confirmation, so only HTTP/2 limits it.
   for (const [client, topic] of directions) {
     const collected = broker.collect(4 * MIB);
-    for (let n = 0; n < 10; n++) client.publish(topic, Buffer.alloc(MIB / 2), { qos: 0 });
+    for (let n = 0; n < 10; n++) client.publish(topic, labelledPayload(`burst ${n}`, MIB / 2), { qos: 0 });
     await collected;
     await client.publishAsync(topic, 'through', { qos: 1 });
   }
 
-  const payload = 'both ways'.padEnd(MIB / 2);
+  const labels = Array.from({ length: 40 }, (_, n) => `both ways ${n}`);
   const publishMany = ([client, topic]: (typeof directions)[number]) =>
-    Array.from({ length: 40 }, () => client.publishAsync(topic, payload, { qos: 1 }));
+    labels.map((label) => client.publishAsync(topic, labelledPayload(label, MIB / 2), { qos: 1 }));
   await Promise.all(directions.flatMap(publishMany));
-  for (const inbox of inboxes) await inbox.until((all) => all.filter((one) => one === payload).length === 40);
+  for (const inbox of inboxes) {
+    const all = await inbox.until((some) => some.filter((one) => one.startsWith('both ways')).length === labels.length);
+    expect(all.map(checkedLabelOf).slice(-labels.length)).toEqual(labels);
+  }
 
   // The record passes the proxy as an append or as a replica, whichever node writes the shard.
   const device = await connect(cluster.urlOf(4), { clientId: 'device', clean: false, reconnectPeriod: 0 });
   const inbox = received(device);
   await device.subscribeAsync('firmware', { qos: 1 });
   const collected = follower.collect(4 * MIB);
-  await older.publishAsync('firmware', Buffer.alloc(6 * MIB), { qos: 1 });
+  await older.publishAsync('firmware', labelledPayload('firmware', 6 * MIB), { qos: 1 });
   await collected;
-  expect((await inbox.until(({ length }) => length > 0)).map(({ length }) => length)).toEqual([6 * MIB]);
+  expect((await inbox.until(({ length }) => length > 0)).map(checkedLabelOf)).toEqual(['firmware']);
 }, 180_000);

@@ -2,6 +2,7 @@
 
 import { afterEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { pause } from '@robustmq/stdx/pause';
 import mqtt from 'mqtt';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
@@ -11,7 +12,7 @@ import { repositoryRoot, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const FIRST = [1, 2, 3];
-const BACKLOG = Array.from({ length: 40 }, (_, i) => String(i).padEnd(80_000));
+const BACKLOG = Array.from({ length: 40 }, (_, i) => labelledPayload(`${i}`, 80_000));
 /** The backlog fills several segments. */
 const SETTINGS = { 'journal.segment_bytes': '1048576', 'mqtt.cluster.drain_delay_seconds': '0' };
 const POLL_MS = 500;

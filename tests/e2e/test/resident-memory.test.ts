@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls, createSecureContext } from 'node:tls';
 import { afterEach, expect, it } from '@jest/globals';
+import { labelledPayload, labelOf } from '@robustmq/stdx/internal/payloads';
 import { MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { freePort, ServerProcess } from '../src/server-process.js';
@@ -61,9 +62,13 @@ it('turns devices away before the handshake, stays below the limit, and serves t
 
   const missing = new Set(devices.map((_, i) => `readings/${i}`));
   const received = new Promise<void>((resolve) =>
-    backend.on('message', (topic) => missing.delete(topic) && missing.size === 0 && resolve()),
+    backend.on('message', (_topic, payload) => missing.delete(labelOf(payload)) && missing.size === 0 && resolve()),
   );
-  await Promise.all(devices.map((device, i) => device.publishAsync(`readings/${i}`, 'x'.repeat(1000), { qos: 1 })));
+  await Promise.all(
+    devices.map((device, i) =>
+      device.publishAsync(`readings/${i}`, labelledPayload(`readings/${i}`, 1000), { qos: 1 }),
+    ),
+  );
   await received;
   expect(await metric('memory_resident_bytes')).toBeLessThan(await metric('memory_limit_bytes'));
   expect(await metric('memory_live_ratio')).toBeLessThan(0.6);

@@ -5,6 +5,7 @@ import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { findMinio, MinioServer } from '../../../packages/storage-adapter/test/minio-server.js';
 import { until } from '../src/eventually.js';
@@ -12,8 +13,8 @@ import { installWith } from '../src/installed-program.js';
 import { runCommand, ServerProcess } from '../src/server-process.js';
 
 const MiB = 1024 * 1024;
-const FILLER = 'x'.repeat(1_000);
-const payloadOf = (n: number) => `${n} ${FILLER}`;
+const PAYLOAD_BYTES = 1_000;
+const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
 
 (findMinio('tiering end to end') ? describe : describe.skip)('journal.tier', () => {
   let store: MinioServer;
@@ -83,7 +84,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     const messages = await publish(writer, http, { closed: 4 }); // the newest closed segment stays on the disk
     // Segment files are written after the WAL, so an empty disk does not yet mean that they were offloaded.
     await until(async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 2.5 * MiB);
-    await until(async () => messages * FILLER.length - (await bytesOnDisk('moves')) > 2.5 * MiB);
+    await until(async () => messages * PAYLOAD_BYTES - (await bytesOnDisk('moves')) > 2.5 * MiB);
     await server.end('SIGKILL');
 
     const again = await start('moves').ready();
@@ -102,7 +103,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     await sensor.endAsync();
     const messages = await publish(await connect(address, { clientId: 'writer' }), http, { closed: 3 });
     await until(async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 1.5 * MiB);
-    await until(async () => messages * FILLER.length - (await bytesOnDisk('original')) > 1.5 * MiB);
+    await until(async () => messages * PAYLOAD_BYTES - (await bytesOnDisk('original')) > 1.5 * MiB);
     const backup = join(scratch, 'backup');
     const create = ['backup', 'create', '--to', backup, '--data-path', join(scratch, 'original')];
     expect(await runCommand(create)).toMatchObject({ code: 0 });
