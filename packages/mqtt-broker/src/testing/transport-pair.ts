@@ -37,14 +37,14 @@ class TransportEnd implements ClientTransport {
   }
 
   write(bytes: Buffer): void {
-    this.writeAll([bytes]);
+    if (this.#state !== 'open') return;
+    this.#written.add(bytes);
+    this.#later(() => this.peerEnd?.receive(bytes));
   }
 
   writeAll(chunks: readonly Buffer[]): void {
-    if (this.#state !== 'open') return;
     for (const chunk of chunks) this.#written.add(chunk);
-    const kept = [...chunks];
-    this.#later(() => this.peerEnd?.receive(Buffer.concat(kept)));
+    this.write(Buffer.concat(chunks)); // one write arrives in one piece
   }
 
   receive(bytes: Buffer): void {
