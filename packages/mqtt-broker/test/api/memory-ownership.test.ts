@@ -287,7 +287,6 @@ describe('what an application passes in is its own again when the call returns',
     'publish() of the remote client': async (broker) => {
       const client = await connect({ url: broker.addresses[0]?.url ?? '', logger: {} });
       cleanups.push(() => client.close());
-      // The calls of one burst wait for the connection.
       return native(client);
     },
     'aedes.publish()': (broker) => (message) => lendToAedes(message, broker.aedes),
@@ -300,7 +299,8 @@ describe('what an application passes in is its own again when the call returns',
     const broker = await open({ port: 0 });
     const reader = await Reader.open(streamTo(broker), 't/#', { clientId: 'reader' });
     const publish = await publisherOf(broker);
-    const sent = messagesOf(SIZES);
+    // The remote client sends the first calls of a burst at once, and the others wait for its window.
+    const sent = messagesOf([...Array.from({ length: name.includes('remote') ? 1100 : 0 }, () => 1), ...SIZES]);
     if (name.endsWith('plug-in')) for (const message of sent) await publish(message);
     else await Promise.all(sent.map(publish));
     expect(await reader.read(sent.length)).toEqual(summariesOf(sent));
@@ -367,15 +367,9 @@ describe('what an application is handed is its own', () => {
     published: ({ aedes }, take) => {
       aedes.published = (packet, _, done) => done(void take(fromAedes(packet)));
     },
-    'authorizePublish, after its callback': ({ aedes }, take) => {
-      aedes.authorizePublish = (_, packet, done) => {
-        done();
-        queueMicrotask(() => take(fromAedes(packet)));
-      };
-    },
   };
   const cases = Object.entries(RECEIVERS).flatMap(([name, receive]) =>
-    (name.startsWith('authorize') || !/publish/.test(name) ? ['a client'] : ['a client', 'aedes.publish()']).map(
+    (name.includes('publish') ? ['a client', 'aedes.publish()'] : ['a client']).map(
       (publisher) => [name, publisher, receive] as const,
     ),
   );
@@ -436,12 +430,17 @@ describe('what an application is handed is its own', () => {
     const reader = await Reader.open(streamTo(broker), 't/#');
     await (await Reader.open(streamTo(broker))).publishAll(sent);
     expect(await reader.read(1)).toEqual(summariesOf(sent));
+    expect(packets).toHaveLength(2);
     expect(packets[1]).toBe(packets[0]);
   });
 
-  it('authorizePublish may change the payload in place before its callback', async () => {
+  it('authorizePublish may change the payload in place, but only before its callback', async () => {
     const broker = await open();
-    broker.aedes.authorizePublish = (_, { payload }, done) => done(void (payload as Buffer).reverse());
+    broker.aedes.authorizePublish = (_, { payload }, done) => {
+      (payload as Buffer).reverse();
+      done();
+      queueMicrotask(() => (payload as Buffer).fill(0));
+    };
     const sent = messagesOf(SIZES);
     const reader = await Reader.open(streamTo(broker), 't/#');
     await (await Reader.open(streamTo(broker))).publishAll(sent);
