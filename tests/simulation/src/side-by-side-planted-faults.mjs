@@ -394,6 +394,6 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'consume() yields the payloads of a cached page, so a consumer changes them for other readers',
     from: 401,
     file: `${BROKER}/publishing/streams/in-process-consumers.ts`,
-    changes: [['copyOut.content(message);', 'message;']],
+    changes: [['copyOut.content(message);', '{ ...copyOut.content(message), payload: message.payload };']],
   },
 ];
