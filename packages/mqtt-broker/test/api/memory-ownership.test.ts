@@ -10,6 +10,7 @@ import { connect as connectTcp } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { eventually, until } from '@robustmq/stdx/internal/waits';
 import { createWebSocketStream, WebSocket } from 'ws';
@@ -108,7 +109,8 @@ afterEach(async () => {
 });
 
 async function open(options: CreateBrokerOptions = {}): Promise<Broker> {
-  const broker = await createBroker({ logger: {}, ...options });
+  const engine = { queuedBytesMax: 64 * MiB, ...options.engine }; // so that a stalled reader pauses no publisher
+  const broker = await createBroker({ logger: {}, ...options, engine });
   cleanups.push(() => broker.close());
   return broker;
 }
@@ -250,8 +252,8 @@ describe('a transport may keep what was written to it', () => {
 
   it.each(Object.entries(TRANSPORTS))('%s', async (_name, start) => {
     const dial = await start();
-    // Small messages follow each large one, so that they wait in the broker's memory while the socket is busy.
-    const sizes = SIZES.flatMap((bytes) => [bytes, 100, 200]);
+    // The first messages fill the kernel's buffers, so that the others wait in the broker's memory.
+    const sizes = [...Array.from({ length: 80 }, () => 60_000), ...SIZES.flatMap((bytes) => [bytes, 100, 200])];
     const clients = [];
     for (const topic of ['a', 'b'])
       clients.push({ sent: messagesOf(sizes, topic), reader: (await Reader.open(await dial(), `${topic}/#`)).stall() });
