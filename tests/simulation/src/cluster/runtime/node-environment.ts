@@ -81,6 +81,7 @@ export function nodeEnvironment(owner: SimProcess, invocation: Invocation): Node
     vm: { runInNewContext: () => nothing }, // obtains gc()
     worker_threads: {
       isMainThread: true,
+      markAsUntransferable: nothing,
       MessageChannel: class {
         readonly port1 = new (inert('on', 'close', 'postMessage'))();
       },

@@ -55,7 +55,7 @@ export class Socket extends Duplex {
         owner.enter(() => {
           this.bytesRead += bytes.length;
           this.#idle?.refresh();
-          if (!this.push(bytes)) wire.pause();
+          if (!this.push(Buffer.from(bytes))) wire.pause(); // a process owns what it reads, and may change it
         }),
       onDrain: () => owner.enter(() => this.#unblock()),
       onEnd,
