@@ -18,6 +18,16 @@ const BLOCK_BYTES = Math.max(Buffer.poolSize, 2 * INLINE_PAYLOAD_BYTES_MAX);
 /** As in Node's pool, so that a typed array of any kind can view a copy. */
 const ALIGNMENT = 8;
 
+function allocateBlock(): Buffer {
+  const block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+  try {
+    markAsUntransferable(block.buffer); // a transfer to a thread would empty the other copies
+  } catch {
+    // Bun 1.3 does not implement it.
+  }
+  return block;
+}
+
 class Copier {
   #block: Buffer = Buffer.alloc(0);
   #used = 0;
@@ -26,8 +36,7 @@ class Copier {
     const { length } = bytes;
     if (length === 0 || length > INLINE_PAYLOAD_BYTES_MAX) return tightCopy(bytes);
     if (this.#used + length > this.#block.length) {
-      this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-      markAsUntransferable(this.#block.buffer); // a transfer to a thread would empty the other copies
+      this.#block = allocateBlock();
       this.#used = 0;
     }
     const copy = this.#block.subarray(this.#used, this.#used + length);
