@@ -283,7 +283,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'retained-not-awaited',
     what: 'a subscription does not wait for retained messages in flight on other brokers',
     seconds: 1,
-    from: 41,
+    from: 46,
     file: `${BROKER}/publishing/retained/retained-store.ts`,
     changes: [['Promise.all([this.#awaitPeerWrites(), ', "Promise.all(['all', "]],
   },

@@ -20,9 +20,9 @@ afterEach(() => void jest.restoreAllMocks());
 
 async function startFleet(store: string) {
   const clock = new ManualClock();
-  const sessions = store === 'a separate store' ? createMemoryMeta({ clock }) : undefined;
+  const separate = store === 'a separate store' && { sessions: createMemoryMeta({ clock }) };
   const { start } = starter;
-  jest.spyOn(starter, 'start').mockImplementation((options, deps) => start(options, { ...deps, sessions }));
+  jest.spyOn(starter, 'start').mockImplementation((options, deps) => start(options, { ...deps, ...separate }));
   const broker = await TestBroker.start({ clock });
   const login = { cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
   await Promise.all(
