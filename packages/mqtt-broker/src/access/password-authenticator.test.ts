@@ -44,6 +44,27 @@ describe('PasswordAuthenticator', () => {
     expect(await attempt()).toEqual(['accepted', 'accepted']);
   });
 
+  it('checks no password for a name with a "?" that has none and is unknown, and still checks all others', async () => {
+    const hash = 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA';
+    const queue = new LoginQueue(systemClock);
+    const checks = jest.spyOn(queue, 'check').mockResolvedValue('wrong');
+    const sources = [configuredUsers({ ann: hash }), configuredUsers({ 'pump?x': hash })];
+    const users = new PasswordAuthenticator(sources, queue);
+    const attempt = async (username: string, password?: Buffer) => {
+      checks.mockClear();
+      const { kind } = await users.authenticate({ ...credentials(username, ''), password });
+      return [kind, checks.mock.calls.length];
+    };
+    for (const none of [undefined, Buffer.alloc(0)]) {
+      for (const name of ['?SDK=x', 'ann?SDK=x', 'bob?SDK=x'])
+        expect(await attempt(name, none)).toEqual(['unknown', 0]);
+      expect(await attempt('pump?x', none)).toEqual(['refused', 1]);
+      expect(await attempt('ann', none)).toEqual(['refused', 1]);
+      expect(await attempt('bob', none)).toEqual(['unknown', 1]);
+    }
+    expect(await attempt('bob?SDK=x', Buffer.from('guess'))).toEqual(['unknown', 1]);
+  });
+
   it('hashes nothing for a client that has left, and gives it no free guess at a cached password', async () => {
     const queue = new LoginQueue(systemClock);
     const users = new PasswordAuthenticator([configuredUsers({ ann: await hashPassword('secret') })], queue);
