@@ -18,6 +18,7 @@ import {
 } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { z } from 'zod';
 import type { CommandRequest, CommandResponse } from '../http-api/command-requests.js';
 import type { Caller, Operation } from '../operations/operation.js';
 import { OperationFailed, type Transport, timeoutOf } from './admin-client.js';
@@ -78,6 +79,17 @@ export function localTransport(options: LocalOptions): Transport {
       return status as ServerStatus; // the response to this request
     },
   };
+}
+
+/** Runs an operation on the node, but waits no longer than for a ping. Errors: those of Transport. */
+export async function runBriefly<Of extends Operation>(
+  { method, path }: Of,
+  input: z.input<Of['input']>,
+  { loaded, caller }: Pick<LocalOptions, 'loaded' | 'caller'>,
+): Promise<z.output<Of['output']>> {
+  const ask = await connect(loaded);
+  const output = await ask({ operation: `${method} ${path}`, input, dryRun: false, caller }, PING_MS_MAX);
+  return output as z.output<Of['output']>; // the response to this request
 }
 
 const tooOld = (address: string): string =>

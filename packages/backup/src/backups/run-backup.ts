@@ -23,6 +23,7 @@ import { ensureClusterId } from './cluster-id.js';
 import { type CreatedBackup, createBackup } from './create-backup.js';
 import { bytesOf, successOf } from './manifest.js';
 import { assertBuiltInStores } from './restore-backup.js';
+import { markedAsNotOfBroker, sourceWarnings } from './settings-source.js';
 
 export interface BackupTarget {
   readonly store: BackupStore;
@@ -31,8 +32,10 @@ export interface BackupTarget {
 }
 
 export interface RunBackupDeps {
-  /** The settings that are stored in the backup. */
+  /** The settings of this process. The backup stores them unless `brokerSettings` returns others. */
   readonly loaded: LoadedConfig;
+  /** Asks this machine's broker for its printed settings. Undefined if no broker of that cluster responds. */
+  readonly brokerSettings?: (clusterId: string) => Promise<string | undefined>;
   /** The settings with the addresses of the running cluster. */
   readonly config: Config;
   readonly version: string;
@@ -123,30 +126,42 @@ export async function runBackup(target: BackupTarget, deps: RunBackupDeps): Prom
 
 async function copy(
   { store, keep }: BackupTarget,
-  { loaded, config, version, meta, stop, audit, nodeId }: RunBackupDeps,
+  deps: RunBackupDeps,
   { lock, onProgress }: { readonly lock: BackupLock; readonly onProgress: (shard: string, bytes: number) => void },
-): Promise<CreatedBackup> {
+): Promise<CreatedBackup & { readonly settings: string }> {
+  const { config, version, meta, stop, audit } = deps;
   await using storage = await openJournal(meta, config);
   const { cluster_name: clusterName, backup } = config;
   const clusterId = await ensureClusterId(meta);
-  // Only a running broker follows the stored file. A file that this node cannot use must not prevent a backup.
-  const isInEffect = nodeId !== undefined && config.roles.includes('broker');
-  const inEffect = isInEffect ? loaded : await withCurrentRevision(loaded, meta).catch(() => loaded);
-  const options = { clusterName, clusterId, version, settings: printConfig(inEffect), pace: backup.pace, keep };
+  const settings = await settingsToStore(clusterId, deps);
+  const options = { clusterName, clusterId, version, settings, pace: backup.pace, keep };
   const metadata = { snapshot: () => snapshotFromAnyNode(meta, config), keys: snapshotChanges };
   using linked = new LinkedAbortController(lock.lost, stop);
   const { signal } = linked;
   const onDelete = (names: readonly string[]) =>
     audit(`deleted ${counted(names.length, 'old backup')} in ${store.location}: ${names.join(', ')}`);
   const { confirm } = lock;
-  return await createBackup(options, { store, storage, metadata, clock, signal, confirm, onProgress, onDelete }).catch(
-    (error: unknown) => {
-      throw stop.aborted ? new RuntimeError('INTERRUPTED', 'the backup was interrupted', { cause: error }) : error;
-    },
-  );
+  const createDeps = { store, storage, metadata, clock, signal, confirm, onProgress, onDelete };
+  const created = await createBackup(options, createDeps).catch((error: unknown) => {
+    throw stop.aborted ? new RuntimeError('INTERRUPTED', 'the backup was interrupted', { cause: error }) : error;
+  });
+  return { ...created, settings };
 }
 
-function resultOf({ manifest, newBytes, deleted, retained }: CreatedBackup, { location }: BackupStore): BackupResult {
+async function settingsToStore(clusterId: string, deps: RunBackupDeps): Promise<string> {
+  const { loaded, config, meta, nodeId } = deps;
+  if (nodeId !== undefined && config.roles.includes('broker')) return printConfig(loaded);
+  const ofBroker = await deps.brokerSettings?.(clusterId);
+  if (ofBroker !== undefined) return ofBroker;
+  // Only a running broker follows the stored file. A file that this node cannot use must not prevent a backup.
+  const own = printConfig(await withCurrentRevision(loaded, meta).catch(() => loaded));
+  return markedAsNotOfBroker(own, nodeId);
+}
+
+function resultOf(
+  { manifest, newBytes, deleted, retained, settings }: CreatedBackup & { readonly settings: string },
+  { location }: BackupStore,
+): BackupResult {
   const { keys: _, ...counts } = manifest.counts;
   return {
     name: manifest.name,
@@ -156,7 +171,7 @@ function resultOf({ manifest, newBytes, deleted, retained }: CreatedBackup, { lo
     newBytes,
     notIncluded: omissionsOf(manifest),
     deleted: [...deleted],
-    warnings: [...retained],
+    warnings: [...retained, ...sourceWarnings(settings)],
   };
 }
 

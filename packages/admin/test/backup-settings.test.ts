@@ -1,0 +1,59 @@
+// A backup that is made as from cron: with the data directory, but without the server's file and flags.
+
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it, jest } from '@jest/globals';
+import { printBrokerSettings } from '../src/operations/backup-settings.js';
+import { runCommand } from './command-runner.js';
+import { ConfiguredServer } from './configured-server.js';
+
+const PASSWORD = 'the-password-of-the-bridge';
+const FILE = {
+  'mqtt.acl.rules': ['deny subscribe plant/secret/#', 'allow all #'],
+  'bridges.cloud.url': 'mqtt://127.0.0.1:1',
+  'bridges.cloud.out': ['plant/#'],
+  'bridges.cloud.username': 'site',
+  'bridges.cloud.password': PASSWORD,
+};
+const MARK = 'the settings in this backup are those of the command';
+
+async function backUpAndRestore({ directory }: ConfiguredServer) {
+  const at = (name: string) => join(directory, name);
+  const run = async (...words: string[]) => (await runCommand(words)).lines.join('\n');
+  const backup = await run('backups', 'add', '--to', at('backup'), '--data-path', at('data'));
+  const restore = await run('restore', '--from', at('backup'), '--data-path', at('restored'));
+  const name = (await readdir(at('backup/files'))).find((file) => file.endsWith('settings.toml'));
+  return { backup, restore, stored: await readFile(at(`backup/files/${name}`), 'utf8') };
+}
+
+it('a backup stores the settings of the server, with its flags and without its secrets', async () => {
+  await using server = await ConfiguredServer.start(FILE);
+  const { backup, restore, stored } = await backUpAndRestore(server);
+  expect(restore).toContain('mqtt.acl.rules: ["deny subscribe plant/secret/#", "allow all #"] in the backup, [] here');
+  expect(restore).toContain('mqtt.listeners.ws.bind: "off" in the backup');
+  expect(stored).toContain('# password = "********"');
+  expect(stored).not.toContain(PASSWORD);
+  expect(backup + restore).not.toContain(MARK);
+});
+
+type Run = typeof printBrokerSettings.run;
+const { run } = printBrokerSettings;
+
+it.each<[string, Run]>([
+  ['fails', () => Promise.reject(new Error('a failure'))],
+  ['belongs to another cluster', (_, context) => run({ clusterId: 'another' }, context)],
+  [
+    'runs no broker',
+    (input, context) => {
+      const config = { ...context.node.config, roles: ['meta', 'journal'] as const };
+      return run(input, { ...context, node: { ...context.node, config } });
+    },
+  ],
+])('if the node %s, the backup and its restore say that the settings are those of the command', async (_, respond) => {
+  await using server = await ConfiguredServer.start(FILE);
+  jest.spyOn(printBrokerSettings, 'run').mockImplementation(respond);
+  const { backup, restore, stored } = await backUpAndRestore(server);
+  expect(backup).toContain(MARK);
+  expect(restore).toContain(MARK);
+  expect(stored).not.toContain('plant/secret');
+});
