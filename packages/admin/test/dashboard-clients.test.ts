@@ -141,7 +141,7 @@ it('the "why" route names the reason and a remedy', async () => {
       { outcome: 'no', what: 'Access rules', say: 'An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.' },
     ],
   });
-  expect(denied.todo[1].command).toBe("robust-server acls add 00-sensor 'allow publish client=sensor x/y'");
+  expect(denied.todo).toEqual([{ say: expect.stringMatching(/^Change rule 1 of mqtt\.acl\.rules/) }]);
   expect((await why({ client: 'sensor', does: 'subscribe', topic: 'x/y' })).say).toBe('sensor may subscribe to x/y.');
   expect((await why({ client: 'sensor', does: 'connect' })).say).toBe('sensor is connected.');
   expect((await why({ client: 'ghost', does: 'connect' })).say).toMatch(/^The events show no rejection of ghost/);

@@ -49,7 +49,7 @@ describe('a server on a terminal', () => {
       '  Roles       meta, journal, broker',
       expect.stringMatching(/^ {2}MQTT {8}mqtt:\/\/127\.0\.0\.1:\d+ {2}ws:\/\/127\.0\.0\.1:\d+\/mqtt$/),
       expect.stringMatching(/^ {2}Dashboard {3}http:\/\/127\.0\.0\.1:\d+\/#in=\w{4}-\w{4}$/),
-      `  Messages    on disk in ${dataPath}, safe from power loss`,
+      `  Messages    on disk in ${dataPath}, flushed before the acknowledgement`,
       '  Clients     anonymous from this machine; remote clients need a user',
       expect.stringMatching(/^ {2}Add a user {2}\S+robust-server users add NAME --data-path /),
       expect.stringMatching(/^ {2}Try {9}\S+robust-server subscribe 'hello\/#' --data-path /),

@@ -132,6 +132,9 @@ it('shows since when each stream is active, and why a change is pending', () => 
     '  Streams    logs (logs/#) is active since 02:17',
     '             a change is pending (add x): node 3 has other streams',
   ]);
+  expect(shown({ active: [{ ...logs, name: 'refused', topicFilter: '$refused/#' }], previousVersion: [] })).toEqual([
+    '  Streams    the dead-letter stream "refused" ($refused/#) is active',
+  ]);
   expect(shown({ active: [logs], previousVersion: [2] })).toEqual([
     '  Streams    logs (logs/#) is active',
     '             previous version on node 2: it must be configured with the same streams',

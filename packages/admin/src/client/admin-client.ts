@@ -72,7 +72,7 @@ export class AdminClient {
   }
 
   /** Names each node once. A standby has responded that it serves no clients, so nothing is unknown. */
-  announceUnreachable(nodes: readonly UnreachableNode[], held = 'state and data'): void {
+  announceUnreachable(nodes: readonly UnreachableNode[], held = 'clients and activity'): void {
     for (const { nodeId, reason } of nodes) {
       if (this.#unreachable.has(nodeId)) continue;
       this.#unreachable.set(nodeId, reason);

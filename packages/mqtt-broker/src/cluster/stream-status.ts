@@ -38,5 +38,9 @@ export function changesBetween(from: StreamSet, to: StreamSet): string[] {
 
 function settingsByName({ streams, storages }: StreamSet): ReadonlyMap<string, string> {
   const rules = storages.map((storage) => [`the storage rules for ${storage}`, storage] as const);
-  return new Map([...streams.map((stream) => [stream.name, settingsOf(stream)] as const), ...rules]);
+  return new Map([...streams.map((stream) => [labelOf(stream), settingsOf(stream)] as const), ...rules]);
 }
+
+/** The bare name of the dead-letter stream would read like a failure: "add refused". */
+const labelOf = ({ name }: StreamSet['streams'][number]): string =>
+  name === 'refused' ? 'the dead-letter stream "refused"' : name;

@@ -3,6 +3,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { type LoadedConfig, publicName, publicValue, readEnvironment } from '@robustmq/node-runtime';
+import { settingAt } from '@robustmq/node-runtime/internal';
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 
 /**
@@ -20,7 +21,7 @@ interface ThisProgram {
   readonly loaded: LoadedConfig;
 }
 
-/** Returns the command with the flags that locate this server. Secrets are replaced with a placeholder. */
+/** Returns the command with the flags that locate this server. Secrets are omitted. */
 export function suggestedCommand(
   { app, loaded }: ThisProgram,
   command: string,
@@ -129,7 +130,8 @@ function settingFlags(
 }
 
 function assignmentsOf(key: string, value: unknown): string[] {
-  if (/secret|password/.test(key)) return [`${key}=SECRET`];
+  // Every user of the machine can read a process's arguments. The command takes a secret from its variable instead.
+  if (settingAt(key.split('.'))?.secret) return [];
   if (Array.isArray(value)) return [`${key}=${value.join(',')}`];
   if (typeof value !== 'object' || value === null) return [`${publicName(key)}=${publicValue(key, value)}`];
   return Object.entries(value).map(([name, one]) => `${key}.${name}=${one}`);

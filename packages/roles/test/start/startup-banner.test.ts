@@ -28,7 +28,7 @@ describe('The startup banner', () => {
       '',
       '  Roles       meta, journal, broker',
       '  MQTT        mqtt://127.0.0.1:1884',
-      '  Messages    on disk in ./data, safe from power loss',
+      '  Messages    on disk in ./data, flushed before the acknowledgement',
       '  Clients     anonymous from this machine; remote clients need a user',
       '  Add a user  robust-server users add NAME',
       "  Try         robust-server subscribe 'hello/#'",
@@ -227,7 +227,10 @@ describe('A copyable command', () => {
     expect(typed(['mqtt.listeners.tcp.bind=127.0.0.1:1', 'data_path=/d'])).toBe(command);
     expect(typed(['grpc.bind=127.0.0.1:1', 'data_path=/my data'])).toBe(`${command} --data-path '/my data'`);
     expect(typed(['grpc.secret=a-long-enough-secret', 'meta.peers.1=h:1', 'log.level=warn'])).toBe(
-      `${command} --set grpc.secret=SECRET --set meta.peers.1=h:1`,
+      `${command} --set meta.peers.1=h:1`,
+    );
+    expect(typed(['grpc.secret=a-long-enough-secret', 'grpc.tls.from_secret=true'])).toBe(
+      `${command} --set grpc.tls.from_secret=true`,
     );
   });
 });
