@@ -40,6 +40,7 @@ type Run = typeof printBrokerSettings.run;
 const { run } = printBrokerSettings;
 
 it.each<[string, Run]>([
+  ['does not respond', () => new Promise(() => {})],
   ['fails', () => Promise.reject(new Error('a failure'))],
   ['belongs to another cluster', (_, context) => run({ clusterId: 'another' }, context)],
   [
