@@ -30,7 +30,10 @@ export interface BridgeReplay {
   readonly isPinned: boolean;
 }
 
-/** The retained message of a topic. The payload is empty if the message was removed. */
+/**
+ * The retained message of a topic. The payload is empty if the message was removed. The publisher is then the bridge
+ * through which the removal came, or ''.
+ */
 export type RetainedState = Pick<Message, 'topicName' | 'payload' | 'properties' | 'publisherId' | 'publishedAtMs'>;
 
 export interface BridgeSessions {

@@ -41,7 +41,7 @@ async function mirror(to: number, ...changed: readonly string[]): Promise<void> 
 
 async function expire(...topics: readonly string[]): Promise<void> {
   for (const topicName of topics) {
-    removals.record({ topicName, removedAtMs: 1 });
+    removals.record({ topicName, removedAtMs: 1, origin: '' });
     removals.write();
   }
   await settled();
@@ -87,8 +87,8 @@ it('After a storage failure a removal is retried a second later, and reflects ex
 
 it('The number of pending topics is bounded, and a batch has a thousand', async () => {
   storage = 'away';
-  for (let n = 0; !removals.isFull; n++) removals.record({ topicName: `${n}`, removedAtMs: 1 });
-  expect(() => removals.record({ topicName: 'one more', removedAtMs: 1 })).toThrow(
+  for (let n = 0; !removals.isFull; n++) removals.record({ topicName: `${n}`, removedAtMs: 1, origin: '' });
+  expect(() => removals.record({ topicName: 'one more', removedAtMs: 1, origin: '' })).toThrow(
     'pending removals must stay bounded',
   );
   await mirror(10);

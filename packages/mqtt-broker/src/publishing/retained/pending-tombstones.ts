@@ -6,19 +6,14 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-
-export interface ExpiredRemoval {
-  readonly topicName: string;
-  /** The time at which the message expired. */
-  readonly removedAtMs: number;
-}
+import type { Removal } from './tombstone-timestamps.js';
 
 export interface PendingTombstonesDeps {
   readonly clock: Clock;
   /** Returns the offset up to which the mirror is complete. */
   readonly mirroredTo: () => number;
   /** Appends only if the log end equals `end`. Errors: StorageError. */
-  readonly append: (removals: readonly ExpiredRemoval[], end: number) => Promise<'stored' | 'overtaken'>;
+  readonly append: (removals: readonly Removal[], end: number) => Promise<'stored' | 'overtaken'>;
 }
 
 const TOPICS_MAX = 65_536;
@@ -30,8 +25,8 @@ const PAUSE_MS = 1_000;
 
 export class PendingTombstones {
   readonly #deps: PendingTombstonesDeps;
-  /** Removal times by topic, oldest entry first. */
-  readonly #topics = new Map<string, number>();
+  /** Removals by topic, oldest entry first. */
+  readonly #topics = new Map<string, Removal>();
   #state: 'idle' | 'appending' | 'closed' = 'idle';
   /** The offset that the mirror must reach before the next attempt. */
   #from = 0;
@@ -46,9 +41,9 @@ export class PendingTombstones {
     return this.#topics.size >= TOPICS_MAX;
   }
 
-  record({ topicName, removedAtMs }: ExpiredRemoval): void {
+  record(removal: Removal): void {
     assert(!this.isFull, 'pending removals must stay bounded');
-    this.#topics.set(topicName, removedAtMs);
+    this.#topics.set(removal.topicName, removal);
   }
 
   /** Cancels the removal, because the topic has changed since its message expired. */
@@ -67,9 +62,9 @@ export class PendingTombstones {
     const end = mirroredTo();
     if (this.#topics.size === 0 || this.#state !== 'idle' || end < this.#from) return;
     if (clock.now() < this.#pausedUntilMs) return;
-    const removals: ExpiredRemoval[] = [];
-    for (const [topicName, removedAtMs] of this.#topics) {
-      removals.push({ topicName, removedAtMs });
+    const removals: Removal[] = [];
+    for (const removal of this.#topics.values()) {
+      removals.push(removal);
       if (removals.length === BATCH_SIZE_MAX) break;
     }
     this.#state = 'appending';

@@ -128,6 +128,52 @@ test.each([
   },
 );
 
+const BRIDGE = '$bridge/cloud';
+const through = (store: RetainedStore, payload: string) => ({ ...published(store, payload), publisherId: BRIDGE });
+
+test.each<[string, string, (store: RetainedStore) => unknown]>([
+  ["a bridge's deletion", BRIDGE, (store) => store.store(through(store, ''))],
+  ["a bridge's deferred deletion", BRIDGE, (store) => store.storeLater({ ...through(store, ''), qos: 0 })],
+  ["an eviction by a bridge's message", BRIDGE, (store) => store.removeOlder(through(store, 'large'))],
+  [
+    "the eviction of a bridge's pending message",
+    BRIDGE,
+    (store) => Promise.all([store.store(through(store, 'pending')), store.removeOlder(published(store, 'large'))]),
+  ],
+  [
+    "the expiry of a bridge's message",
+    BRIDGE,
+    (store) => store.store({ ...through(store, 'brief'), expiresAtMs: clock.wallTime() + 1_000 }),
+  ],
+  ["a client's deletion", '', (store) => store.store(published(store, ''))],
+  ["the eviction of a client's message", '', (store) => store.removeOlder(published(store, 'large'))],
+  [
+    "the expiry of a client's message",
+    '',
+    (store) => store.store({ ...published(store, 'brief'), expiresAtMs: clock.wallTime() + 1_000 }),
+  ],
+  [
+    'a tombstone of an earlier release',
+    '',
+    async (store) => {
+      await store.store(through(store, ''));
+      const shard = await storage.createShard('mqtt/default/retained', { cleanup: 'compact' });
+      await storage.append(shard, [{ key: 't', tags: [`removed-at:${clock.wallTime()}`], payload: Buffer.alloc(0) }]);
+    },
+  ],
+])('%s has the origin "%s" on a peer and after a restart', async (_, origin, remove) => {
+  const store = await open();
+  const peer = await open();
+  await store.store(published(store, 'old'));
+  await remove(store);
+  await clock.advanceAndSettle('2m');
+  peer.follow();
+  await peer.settledSoon();
+  peer.unfollow();
+  expect([peer, await open()].map((one) => one.lastRemoval('t')?.origin)).toEqual([origin, origin]);
+  await Promise.all([store.close(), peer.close()]);
+});
+
 test('a retained message pins no memory besides its own, also after a restart', async () => {
   const store = await open();
   await store.store(published(store, 'a small one'));

@@ -1,11 +1,13 @@
-// Tracks when the retained message of a topic was removed.
+// Tracks when the retained message of a topic was removed, and through which bridge.
 //
 // The removal time is stored in a tag of the tombstone, which has no payload. The storage timestamp is unsuitable,
 // because it can be later than the publish time of a message that immediately follows the removal.
+//
+// A second tag names the bridge, which must not send the removal back. Earlier versions ignore that tag.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { StoredRecord } from '@robustmq/storage-adapter';
-import type { KeyedAppend } from '../../storage/log/compacted-shard-cache.js';
+import { clientKind } from '../../access/client-kinds.js';
+import type { KeyedAppend, KeyedRecord } from '../../storage/log/compacted-shard-cache.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 
 /**
@@ -13,38 +15,52 @@ import { deleteOldest } from './evict-oldest-map-entry.js';
  * entry costs little more than its topic name.
  */
 const REMOVALS_KNOWN = 4096;
-const TAG = 'removed-at:';
+const TIME_TAG = 'removed-at:';
+const ORIGIN_TAG = 'removed-through:';
 
-/** Removal times by topic. The oldest entries are evicted. */
+export interface Removal {
+  readonly topicName: string;
+  readonly removedAtMs: number;
+  /** The client id of the bridge through which the removal came, or ''. */
+  readonly origin: string;
+}
+
+/** Removals by topic. The oldest entries are evicted. */
 export class TombstoneTimestamps {
-  readonly #times = new Map<string, number>();
+  readonly #removals = new Map<string, Removal>();
 
-  get(topicName: string): number | undefined {
-    return this.#times.get(topicName);
+  get(topicName: string): Removal | undefined {
+    return this.#removals.get(topicName);
   }
 
   topicNames(): string[] {
-    return [...this.#times.keys()];
+    return [...this.#removals.keys()];
   }
 
-  record(topicName: string, atMs: number): void {
-    this.#times.delete(topicName); // moves the entry to the end
-    this.#times.set(topicName, atMs);
-    if (this.#times.size <= REMOVALS_KNOWN) return;
-    deleteOldest(this.#times);
-    assert(this.#times.size === REMOVALS_KNOWN, 'removal times must stay bounded');
+  record(removal: Removal): void {
+    this.#removals.delete(removal.topicName); // moves the entry to the end
+    this.#removals.set(removal.topicName, removal);
+    if (this.#removals.size <= REMOVALS_KNOWN) return;
+    deleteOldest(this.#removals);
+    assert(this.#removals.size === REMOVALS_KNOWN, 'removal times must stay bounded');
   }
 }
 
-export function removalRecord(topicName: string, atMs: number): KeyedAppend {
-  return { key: topicName, tags: [`${TAG}${atMs}`], payload: Buffer.alloc(0) };
+/** Returns the origin of a removal that is due to this message. */
+export function originOf({ publisherId }: { readonly publisherId: string }): string {
+  return clientKind(publisherId).isNamedInRemovals ? publisherId : '';
 }
 
-/**
- * Returns the removal time of a tombstone. Falls back to the storage timestamp, because earlier versions wrote no tag.
- */
-export function timeOfRemoval({ tags, timestampMs }: StoredRecord): number {
-  const tag = tags.find((one) => one.startsWith(TAG));
-  const atMs = tag === undefined ? Number.NaN : Number(tag.slice(TAG.length));
-  return Number.isSafeInteger(atMs) ? atMs : timestampMs;
+export function removalRecord({ topicName, removedAtMs, origin }: Removal): KeyedAppend {
+  const tags = [`${TIME_TAG}${removedAtMs}`];
+  if (origin !== '') tags.push(`${ORIGIN_TAG}${origin}`);
+  return { key: topicName, tags, payload: Buffer.alloc(0) };
+}
+
+/** Reads a tombstone. The time falls back to the storage timestamp, because earlier versions wrote no tag. */
+export function removalOf({ key, tags, timestampMs }: KeyedRecord): Removal {
+  const tagged = (prefix: string) => tags.find((one) => one.startsWith(prefix))?.slice(prefix.length);
+  const atMs = Number(tagged(TIME_TAG));
+  const removedAtMs = Number.isSafeInteger(atMs) ? atMs : timestampMs;
+  return { topicName: key, removedAtMs, origin: tagged(ORIGIN_TAG) ?? '' };
 }
