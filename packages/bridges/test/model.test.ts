@@ -3,6 +3,7 @@ import { runBacklogHistory } from './backlog-history.js';
 import { runChangeHistory } from './change-history.js';
 import { runFailoverHistory } from './failover-history.js';
 import { runHistory } from './history.js';
+import { runRetainedHistory } from './retained-history.js';
 
 it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
   'history %i loses nothing and keeps its order',
@@ -32,6 +33,14 @@ it.each(Array.from({ length: 9 }, (_, n) => n + 1))(
   'failover %i takes only the ordinary timeout, despite large messages',
   async (seed) => {
     expect(await runFailoverHistory(seed)).toBe(undefined);
+  },
+  60_000,
+);
+
+it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
+  'history %i of retained values on both sides keeps the last write',
+  async (seed) => {
+    expect(await runRetainedHistory(seed)).toBe(undefined);
   },
   60_000,
 );

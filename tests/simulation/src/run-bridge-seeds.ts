@@ -4,6 +4,7 @@ import { runBacklogHistory } from '../../../packages/bridges/test/backlog-histor
 import { runChangeHistory } from '../../../packages/bridges/test/change-history.js';
 import { runFailoverHistory } from '../../../packages/bridges/test/failover-history.js';
 import { runHistory } from '../../../packages/bridges/test/history.js';
+import { runRetainedHistory } from '../../../packages/bridges/test/retained-history.js';
 import { runSeeds } from './run-row.js';
 
 await runSeeds(async ({ seed }) => {
@@ -11,7 +12,8 @@ await runSeeds(async ({ seed }) => {
     (await runHistory(seed)) ??
     (await runChangeHistory(seed)) ??
     (await runBacklogHistory(seed)) ??
-    (await runFailoverHistory(seed));
+    (await runFailoverHistory(seed)) ??
+    (await runRetainedHistory(seed));
   const violation = await all().catch((error: unknown) => String(error));
   return { seed, trace: 0, simulatedMs: 0, faults: {}, violation };
 });
