@@ -36,6 +36,15 @@ it('a backup stores the settings of the server, with its flags and without its s
   expect(backup + restore).not.toContain(MARK);
 });
 
+it('a backup stores the reloaded settings that wait for a restart', async () => {
+  await using server = await ConfiguredServer.start(FILE);
+  server.write({ ...FILE, 'mqtt.acl.rules': ['deny subscribe recipes/#', 'allow all #'], 'mqtt.processes': 2 });
+  await server.run('reload');
+  const { stored } = await backUpAndRestore(server);
+  expect(stored).toContain('deny subscribe recipes/#');
+  expect(stored).toContain('processes = 2');
+});
+
 type Run = typeof printBrokerSettings.run;
 const { run } = printBrokerSettings;
 

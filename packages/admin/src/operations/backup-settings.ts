@@ -6,7 +6,8 @@ import * as z from 'zod';
 import { defineOperation } from './operation.js';
 
 export const printBrokerSettings = defineOperation({
-  summary: 'Returns the settings in effect on this node, if it is a broker of the given cluster',
+  summary:
+    'Returns the settings of this node, including those that wait for a restart, if it is a broker of the given cluster',
   method: 'GET',
   path: '/configs/printed',
   role: 'admin',
@@ -17,6 +18,6 @@ export const printBrokerSettings = defineOperation({
     if (!node.config.roles.includes('broker')) return {};
     // A command that has only the addresses of a cluster may find a node of another one at the default port.
     const own = await (await meta()).get(BACKUP_KEYS.clusterId);
-    return own?.value.toString() === clusterId ? { text: printConfig(node.loaded) } : {};
+    return own?.value.toString() === clusterId ? { text: printConfig(node.settings.requested) } : {};
   },
 });

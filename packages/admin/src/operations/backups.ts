@@ -91,7 +91,8 @@ export const startBackup = defineOperation({
     const target = await configuredTarget(context);
     const meta = await context.meta();
     const { runBackup } = await import('@robustmq/backup');
-    const { loaded, app, log } = node;
+    const { app, log } = node;
+    const loaded = node.settings.requested;
     const config = context.config();
     const started = new Promise<StoredRun>((onStart, reject) => {
       const version = app.version;
