@@ -3,7 +3,7 @@ import { expect, it, jest } from '@jest/globals';
 it('copies on a runtime that cannot mark memory as untransferable', async () => {
   jest.unstable_mockModule('node:worker_threads', () => ({
     markAsUntransferable: () => {
-      throw new Error('not implemented');
+      throw new Error('unsupported'); // as on Bun 1.3
     },
   }));
   const { copyIn } = await import('./boundary-copies.js');
