@@ -41,7 +41,7 @@ export class DuplicateQos2Publish {
     const retainedWrite = this.#retainAgain(link, packet);
     if (known.kind === 'storing') {
       if (retainedWrite !== undefined && known.ack instanceof PendingPublish)
-        this.#deps.publishPath.settlement.waitFor(known.ack, retainedWrite);
+        this.#deps.publishPath.ackWaits.waitFor(known.ack, retainedWrite);
       return; // its acknowledgement is already pending
     }
     const steps: Promise<unknown>[] = retainedWrite === undefined ? [] : [retainedWrite];
