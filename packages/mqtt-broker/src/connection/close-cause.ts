@@ -10,8 +10,8 @@ export interface End {
   readonly by: CloseCause;
   readonly detach: DetachReason;
   readonly error?: Error;
-  /** Set if the cause has already been logged. */
-  readonly log?: 'said';
+  /** Whether the cause has already been logged. */
+  readonly isLogged?: boolean;
   /** Whether the will and the session record may wait in the close queue, because a whole fleet may end together. */
   readonly mayDefer?: boolean;
 }

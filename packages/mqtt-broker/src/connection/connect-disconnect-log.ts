@@ -44,8 +44,8 @@ export class ConnectDisconnectLog {
   }
 
   /** Logs the end of a connection that had a session. */
-  ended(client: ClientIdentity, { kind, detach, log }: End): void {
-    if (log === 'said') return;
+  ended(client: ClientIdentity, { kind, detach, isLogged }: End): void {
+    if (isLogged) return;
     if (detach.kind === 'disconnect') this.left(client, CLIENT_DISCONNECTED);
     else if (kind === 'client-lost') this.left(client, detach.cause);
     else this.closed(client, detach.cause);

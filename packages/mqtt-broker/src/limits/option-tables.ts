@@ -26,10 +26,10 @@ export type OptionFacts = (OptionRange | OpenRange | Choice) & {
   /** The option's key in the configuration file. Options without a key are available only to embedding applications. */
   readonly setting?: string;
   /**
-   * `on reload`: a running broker applies a new value to clients that connect afterwards. This only describes the
+   * Whether a running broker applies a new value to clients that connect afterwards. This only describes the
    * option. What makes a setting reload is `onReload()` in node-runtime's setting-table.ts.
    */
-  readonly changes?: 'on reload';
+  readonly appliesOnReload?: boolean;
 };
 
 export type OptionTable<Name extends string = string> = Readonly<Record<Name, OptionFacts>>;
@@ -130,7 +130,7 @@ export const CONNECTION_OPTIONS = {
       'New connections per second on this node; 0 means no limit. Further clients are refused with 0x9F (3 in MQTT ' +
       '3).',
     setting: 'mqtt.limits.connects_per_second',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 0,
     low: 0,
     high: 1_000_000,
@@ -141,7 +141,7 @@ export const CONNECTION_OPTIONS = {
       'New connections per second from one address on this node; 0 means no limit. Clients behind one NAT share an ' +
       'address.',
     setting: 'mqtt.limits.connects_per_second_per_address',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 0,
     low: 0,
     high: 1_000_000,
@@ -151,7 +151,7 @@ export const CONNECTION_OPTIONS = {
     description:
       "Messages that one client may publish per second, with a burst of one second's worth; 0 means no limit.",
     setting: 'mqtt.limits.messages_per_second',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 0,
     low: 0,
     high: 10_000_000,
@@ -160,7 +160,7 @@ export const CONNECTION_OPTIONS = {
   bytesPerSecond: {
     description: 'Bytes that one client may send per second, at least 1024; 0 means no limit.',
     setting: 'mqtt.limits.bytes_per_second',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 0,
     low: 0,
     high: ANY,
@@ -170,7 +170,7 @@ export const CONNECTION_OPTIONS = {
     description:
       'Action when a client exceeds its rate limit. slow: pause reading from it. disconnect: close with 0x96.',
     setting: 'mqtt.limits.rate_exceeded',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 'slow',
     choices: ['slow', 'disconnect'],
   },
@@ -179,7 +179,7 @@ export const CONNECTION_OPTIONS = {
     description:
       'Keep alive imposed on MQTT 5 clients that request a longer one or none, in seconds; 0 means no limit.',
     setting: 'mqtt.limits.max_keep_alive_seconds',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 0,
     low: 0,
     high: 65_535,
@@ -190,7 +190,7 @@ export const CONNECTION_OPTIONS = {
       'Idle time in seconds after which the server probes a client with keep alive 0, and disconnects it if its host does ' +
       'not respond; 0 disables probing. Clients with a keep alive are not probed.',
     setting: 'mqtt.limits.idle_probe_seconds',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 3600,
     low: 0,
     high: 32_767,
@@ -207,7 +207,7 @@ export const CONNECTION_OPTIONS = {
   outboundTopicAliasMaximum: {
     description: 'Maximum outbound topic aliases per MQTT 5 client that accepts them; 0 disables them.',
     setting: 'mqtt.limits.max_outbound_topic_aliases',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 32,
     low: 0,
     high: 65_535,
@@ -248,7 +248,7 @@ export const CONNECTION_OPTIONS = {
       'Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_size. Further ' +
       'messages are dropped and counted until the client has caught up.',
     setting: 'mqtt.limits.max_burst_bytes',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 16 * MiB,
     low: 0,
     high: ANY,
@@ -259,7 +259,7 @@ export const CONNECTION_OPTIONS = {
       "How long a client's QoS 0 burst queue may keep growing, in milliseconds. After that, QoS 0 messages are " +
       'dropped and counted until the client has caught up.',
     setting: 'mqtt.limits.max_burst_ms',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 10_000,
     low: 0,
     high: DAY_MS,
@@ -269,7 +269,7 @@ export const CONNECTION_OPTIONS = {
     description:
       'Maximum unsent bytes for one client. A client that exceeds this by more than one message is disconnected.',
     setting: 'mqtt.limits.max_unread_bytes',
-    changes: 'on reload',
+    appliesOnReload: true,
     standard: 72 * MiB,
     low: KiB,
     high: ANY,

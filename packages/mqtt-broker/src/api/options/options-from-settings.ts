@@ -29,7 +29,7 @@ export type BrokerSettings = AllOf<EachSetting>;
 
 /** Settings that `reconfigure()` can change on a running broker. */
 export const CHANGEABLE_SETTINGS: readonly string[] = Object.values<OptionFacts>(CONNECTION_OPTIONS).flatMap(
-  ({ setting, changes }) => (setting !== undefined && changes === 'on reload' ? [setting] : []),
+  ({ setting, appliesOnReload }) => (setting !== undefined && appliesOnReload ? [setting] : []),
 );
 
 /** Settings whose defaults adapt to the node's memory (limits/payload-limits.ts). */

@@ -159,7 +159,9 @@ async function rewindSession(session: Session, from: UnreadRange[], deps: Rewind
       );
   });
   // Clients that are built on libmosquitto reconnect after a closed socket, but not after a DISCONNECT.
-  link?.port.disconnect(ReasonCode.administrativeAction, 'operator', 'an operator rewound the session', 'omit');
+  link?.port.disconnect(ReasonCode.administrativeAction, 'operator', 'an operator rewound the session', {
+    omitPacket: true,
+  });
   return (await Promise.all([stored, detached, waitAtMost(clock, APPLY_MS_MAX, applied)]))[0];
 }
 

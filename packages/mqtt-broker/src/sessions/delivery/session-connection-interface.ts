@@ -122,8 +122,8 @@ export interface SessionPort extends ClientIdentity {
   resumeUploads?(): void;
   /** The large messages from and to the client that wait for memory. */
   readonly payloadWaits?: readonly PayloadWait[];
-  /** Sends DISCONNECT if the protocol version allows it and `packet` is not `omit`, then closes the connection. */
-  disconnect(reason: ReasonCode, by: CloseCause, text?: string, packet?: 'omit'): void;
+  /** Sends DISCONNECT if the protocol version allows it, then closes the connection. */
+  disconnect(reason: ReasonCode, by: CloseCause, text?: string, options?: DisconnectOptions): void;
 }
 
 export interface DeliveryContext {
@@ -131,4 +131,9 @@ export interface DeliveryContext {
   readonly at: StoredAt | undefined;
   /** The RETAIN flag that the client receives. */
   readonly retain: boolean;
+}
+
+export interface DisconnectOptions {
+  /** Closes the connection without sending DISCONNECT. */
+  readonly omitPacket: boolean;
 }

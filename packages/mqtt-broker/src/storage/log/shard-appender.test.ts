@@ -25,7 +25,7 @@ class SlowStorage extends MemoryShardStorage {
 
 const record = { payload: Buffer.from('x') };
 
-async function newAppender(failAfterRefused?: 'refused') {
+async function newAppender({ failAfterRefused = false } = {}) {
   const clock = new ManualClock();
   const storage = new SlowStorage({ clock });
   const id = await storage.createShard('messages', { cleanup: 'keep' });
@@ -36,7 +36,7 @@ async function newAppender(failAfterRefused?: 'refused') {
     onReleased: () => {},
     onFailed: (publication: string) => void told.push(`${publication} refused`),
   };
-  const deps = { storage, clock, handler, ...(failAfterRefused && { failAfterRefused }) };
+  const deps = { storage, clock, handler, failAfterRefused };
   const appender = new ShardAppender<string>(deps, [{ id: id as ShardId, end: 10 as Offset }]);
   return { clock, answers: storage.answers, told, appender };
 }
@@ -59,7 +59,7 @@ it('dispatches in call order, even if another broker appended a record earlier',
 });
 
 it('appends nothing after a rejected record until its owner is notified of all rejections', async () => {
-  const { clock, answers, told, appender } = await newAppender('refused');
+  const { clock, answers, told, appender } = await newAppender({ failAfterRefused: true });
   const send = (publication: string) => {
     appender.enqueue(0, record, publication);
     appender.flush(0);
@@ -125,7 +125,7 @@ it('preserves the order of records that a rejection handler appends', async () =
       if (publication === 'second') appender.enqueueOnce(0, record, will('will of its client'));
     },
   };
-  const appender = new ShardAppender<string>({ storage, clock, handler, failAfterRefused: 'refused' }, [
+  const appender = new ShardAppender<string>({ storage, clock, handler, failAfterRefused: true }, [
     { id: id as ShardId, end: 10 as Offset },
   ]);
   const answer = async (given: number | StorageError) => {
@@ -167,7 +167,7 @@ it('settles when all pending appends have finished, even after an out-of-order r
 });
 
 it('rejects records that waited 30 seconds for an append with an unknown outcome, and leaves that append pending', async () => {
-  const { clock, answers, told, appender } = await newAppender('refused');
+  const { clock, answers, told, appender } = await newAppender({ failAfterRefused: true });
   for (const publication of ['in doubt', 'in flight']) {
     appender.enqueue(0, record, publication);
     appender.flush(0);
@@ -185,7 +185,7 @@ it('rejects records that waited 30 seconds for an append with an unknown outcome
 });
 
 it('does constant work for a will, however many are in flight', async () => {
-  const { appender } = await newAppender('refused');
+  const { appender } = await newAppender({ failAfterRefused: true });
   const scans = (['some', 'every', 'filter', 'find', 'findLast'] as const).map((name) =>
     jest.spyOn(Array.prototype, name),
   );

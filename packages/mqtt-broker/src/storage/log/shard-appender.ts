@@ -109,7 +109,7 @@ export interface ShardAppenderDeps<P> {
   /**
    * If set, a rejected record also fails the records after it. Default: each record succeeds or fails independently.
    */
-  readonly failAfterRefused?: 'refused';
+  readonly failAfterRefused?: boolean;
   /** Passed to storage with each non-idempotent append. */
   readonly priority?: AppendOptions['priority'];
   /** Creates the backlog of one storage. Default: unlimited. */
@@ -133,7 +133,7 @@ export class ShardAppender<P> {
   readonly #fence: AppendRecord | undefined;
   readonly #successorOf: SearchedStorage['successorOf'];
   readonly #follower: ShardAppenderDeps<P>['follower'];
-  readonly #failAfterRefused: ShardAppenderDeps<P>['failAfterRefused'];
+  readonly #failAfterRefused: boolean;
   readonly #priority: AppendOptions['priority'];
   readonly #shards: AppenderShard<P>[] = [];
   readonly #newBacklog: () => BackpressureGate;
@@ -156,7 +156,7 @@ export class ShardAppender<P> {
     this.#fence = deps.fence;
     this.#successorOf = deps.successorOf;
     this.#follower = deps.follower;
-    this.#failAfterRefused = deps.failAfterRefused;
+    this.#failAfterRefused = deps.failAfterRefused ?? false;
     this.#priority = deps.priority;
     this.#newBacklog =
       deps.newBacklog ?? (() => new BackpressureGate(backpressureKinds(deps.clock).storage, NO_LIMITS));
@@ -335,7 +335,7 @@ export class ShardAppender<P> {
     const before = target.inFlight.at(-1);
     const mustWait =
       before?.outcome.kind === 'waiting' || // preserves order
-      (this.#failAfterRefused === 'refused' && isInDoubt(target)) ||
+      (this.#failAfterRefused && isInDoubt(target)) ||
       mustStayApart(target, before, batch.records);
     target.inFlight.push(batch);
     if (mustWait) {
@@ -499,7 +499,7 @@ export class ShardAppender<P> {
   #failed(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
     target.isFull ||= error instanceof StorageError && error.code === 'DISK_FULL';
     const reason = batch.producer === undefined ? errorForLaterRecords(error) : undefined;
-    const takesOthers = this.#failAfterRefused === 'refused' && reason !== undefined;
+    const takesOthers = this.#failAfterRefused && reason !== undefined;
     // Collect these first. A failure handler may append immediately (a will, for example), which would submit the
     // batched records.
     const behind = takesOthers ? this.#notSent(target) : [];
