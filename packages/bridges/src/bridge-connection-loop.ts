@@ -6,7 +6,7 @@ import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type BridgeShortfall, type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';
+import { type BridgeShortfall, type BridgeStats, newBridgeStats, type Stall } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
 import type { DeadLetterResender, ResendCount } from './queue/resend-dead-letters.js';
 
@@ -17,7 +17,7 @@ export interface OpenSession {
   /** Whether any message is still unacknowledged by the target. */
   readonly hasPending: boolean;
   /** The reason why some messages are being retried, and the time of the next retry. */
-  readonly stalled?: { readonly kind?: 'held'; readonly why: string; readonly untilMs: number } | undefined;
+  readonly stalled?: Stall | undefined;
   readonly refusal?: string | undefined;
   retryNow?(): void;
   close(why: string): void;
@@ -43,10 +43,7 @@ export interface BridgeDeps {
   readonly onConnectionState?: ((state: '0' | '1') => void) | undefined;
 }
 
-export type BridgeState =
-  | { readonly kind: 'elsewhere' | 'connecting' | 'connected' }
-  /** `held`: the target refuses the connection or every message, which suggests a configuration error. */
-  | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
+export type BridgeState = { readonly kind: 'elsewhere' | 'connecting' | 'connected' } | Stall;
 
 const POLL_MS = 1000;
 /**
@@ -95,7 +92,7 @@ export class Bridge {
 
   get state(): BridgeState {
     const stalled = this.#session?.stalled;
-    return stalled === undefined ? this.#state : { kind: 'waiting', ...stalled };
+    return stalled ?? this.#state;
   }
 
   /** Names the inbound filters that the remote broker refuses, while the other routes work. */

@@ -35,3 +35,11 @@ export interface BridgeShortfall {
   /** The topics that the retained sync omits, because the connection closes when they are sent. */
   readonly skippedRetainedTopics: readonly string[];
 }
+
+/** Why a bridge does not deliver, and when it tries again. */
+export interface Stall {
+  /** `held`: the target refuses the connection or every message, which suggests a configuration error. */
+  readonly kind: 'waiting' | 'held';
+  readonly why: string;
+  readonly untilMs: number;
+}

@@ -6,6 +6,7 @@ import { type ConnackPacket, clusterNamedIn, covers, type PublishPacket } from '
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
+import type { Stall } from '../contract/bridge-stats.js';
 import { presetViolation } from '../contract/cloud-broker-limits.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
 import { BridgeError } from '../errors.js';
@@ -87,7 +88,7 @@ export class MqttSession {
     return this.#relay?.hasPending === true;
   }
 
-  get stalled(): MessageRelay['held'] | MessageRelay['skipped'] {
+  get stalled(): Stall | undefined {
     return this.#relay?.held ?? this.#relay?.skipped;
   }
 

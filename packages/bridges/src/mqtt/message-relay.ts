@@ -22,7 +22,7 @@ import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
-import type { BridgeStats } from '../contract/bridge-stats.js';
+import type { BridgeStats, Stall } from '../contract/bridge-stats.js';
 import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js';
 import { type DeadLetter, INBOUND_REASON_PREFIX, toDeadLetter } from '../contract/dead-letter-format.js';
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
@@ -210,17 +210,17 @@ export class MessageRelay {
     });
   }
 
-  get held(): RejectionHold<Outbound>['state'] {
+  get held(): Stall | undefined {
     return this.#hold.state;
   }
 
   /** Why messages are skipped, and when they are retried. Undefined if there are none. */
-  get skipped(): { readonly why: string; readonly untilMs: number } | undefined {
+  get skipped(): Stall | undefined {
     if (this.#skipped.length === 0) return undefined;
     const why = this.#deps.diagnosis.explain(
       'a message is skipped for now, because the connection closes when it is sent',
     );
-    return { why, untilMs: this.#skippedUntilMs };
+    return { kind: 'waiting', why, untilMs: this.#skippedUntilMs };
   }
 
   /** The oldest message that the remote broker has not acknowledged. */

@@ -11,6 +11,7 @@
 
 import type { PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { Stall } from '../contract/bridge-stats.js';
 import { refusedAtMsOf } from '../contract/dead-letter-format.js';
 
 export interface Holdable {
@@ -76,7 +77,7 @@ export class RejectionHold<Item extends Holdable> {
     return this.#topics.size;
   }
 
-  get state(): { readonly kind: 'held'; readonly why: string; readonly untilMs: number } | undefined {
+  get state(): Stall | undefined {
     return this.isActive ? { kind: 'held', why: this.#why, untilMs: this.#retryAtMs } : undefined;
   }
 

@@ -10,7 +10,7 @@ import { at } from '@robustmq/stdx/at';
 import { ageOf, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
-import type { BridgeStats } from '../contract/bridge-stats.js';
+import type { BridgeStats, Stall } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
 import type { Routed, TopicRoutes } from '../contract/topic-routes.js';
@@ -120,11 +120,11 @@ export class SinkSession {
     return this.#inFlight.size + this.#queue.length > 0;
   }
 
-  get stalled(): { readonly kind?: 'held'; readonly why: string; readonly untilMs: number } | undefined {
+  get stalled(): Stall | undefined {
     const stall = this.#queue.stall(this.#deps.clock.now());
     if (stall === undefined) return this.#hold.state;
     const { item, deferral, untilMs } = stall;
-    return { untilMs, why: `${deferral.why}; ${describe(item.message)} is retried` };
+    return { kind: 'waiting', untilMs, why: `${deferral.why}; ${describe(item.message)} is retried` };
   }
 
   retryNow(): void {

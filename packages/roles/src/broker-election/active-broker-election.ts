@@ -259,10 +259,10 @@ async function standBy<Result extends Grant | undefined>(
         (lastFailureOf(error).next === 'never' && !TRANSIENT_CODES.includes(error.code))
       )
         throw error;
-      return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needs: 'help' };
+      return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needsOperator: true };
     });
     if (!isReason(result)) return result;
-    if (result.why !== logged) log[result.needs === 'help' ? 'warn' : 'info'](`${result.why}; this node is on standby`);
+    if (result.why !== logged) log[result.needsOperator ? 'warn' : 'info'](`${result.why}; this node is on standby`);
     logged = result.why;
     onStandby?.(result);
     await pause(clock, retryMs, signal);

@@ -155,7 +155,7 @@ export class ClusterJoin implements AsyncDisposable {
       obstacle = await this.#findObstacle(revision, signal);
       if (obstacle !== undefined) await this.#write({ state: 'waiting', misses: obstacle.misses }, signal);
     }
-    return obstacle && { why: obstacle.why, unreachable: obstacle.misses, needs: 'help' };
+    return obstacle && { why: obstacle.why, unreachable: obstacle.misses, needsOperator: true };
   }
 
   /** Removes the key. To be called when the listeners are open. */

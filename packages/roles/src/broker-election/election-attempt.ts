@@ -56,8 +56,8 @@ export interface StandbyReason {
   readonly activeBroker?: number | undefined;
   /** The running brokers that this node cannot reach. */
   readonly unreachable?: readonly number[];
-  /** `help`: an operator has to intervene. */
-  readonly needs?: 'help';
+  /** Whether an operator has to intervene. */
+  readonly needsOperator?: boolean;
 }
 
 interface ExclusiveGrant {
@@ -117,7 +117,7 @@ export async function attemptClaim(
   if (hasLiveHolder) return standbyReasonFor(monitor.node, current, holder);
   if (diskOwner && decodeClaim(diskOwner).dataDirectoryId !== holder.dataDirectoryId) {
     const why = `the messages of this cluster are on the disk of ${nameOf(decodeClaim(diskOwner).node)}, which is not running (to discard them, remove ${CLAIM_KEYS.disk} from the metadata)`;
-    return { why, needs: 'help' };
+    return { why, needsOperator: true };
   }
 
   const grant = await underLease(claimRenewer('exclusive', deps), signal, async (renewer, lease) => {
@@ -173,7 +173,7 @@ function standbyReasonFor(node: number | undefined, current: ClaimRecord, { forA
   if (current.many) {
     const why =
       'the other nodes run active brokers together (mqtt.cluster.brokers is "many" there), but this node is configured as the only active broker';
-    return { why, needs: 'help' };
+    return { why, needsOperator: true };
   }
   if (current.forAll) return { why: `${nameOf(node)} is taking over as the only active broker` };
   const state = forAll

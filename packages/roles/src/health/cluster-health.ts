@@ -71,7 +71,7 @@ export class ClusterHealth {
     if (members === undefined) return undefined;
     const active = this.#rows && runningIds(this.#rows, 'meta');
     const offline = [...members.voters, ...members.learners].filter((node) => active?.includes(node) === false);
-    const stalled = this.#nodesWithStalledDisk('meta');
+    const stalled = this.#nodesWithStalledDisk({ onlyMeta: true });
     return { ...members, offline, ...(stalled.length > 0 && { stalled }) };
   }
 
@@ -152,9 +152,9 @@ export class ClusterHealth {
     return this.#describe({ metadata, underReplicatedSegments, unavailableMessages }, brokenLinks, unresponsive);
   }
 
-  #nodesWithStalledDisk(role?: 'meta'): number[] {
+  #nodesWithStalledDisk({ onlyMeta }: { readonly onlyMeta: boolean }): number[] {
     return [...(this.#deps.states?.() ?? [])]
-      .filter(([, { disks }]) => disks.some((disk) => disk.isStalled && disk.role === (role ?? disk.role)))
+      .filter(([, { disks }]) => disks.some((disk) => disk.isStalled && (!onlyMeta || disk.role === 'meta')))
       .map(([node]) => node)
       .sort((one, other) => one - other);
   }
@@ -170,7 +170,7 @@ export class ClusterHealth {
     const failed = [...new Set([...unreachableNodes(this.#rows ?? []).map(({ node }) => node), ...unresponsive])];
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node) && isUnexplained(node));
-    const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#nodesWithStalledDisk() : []; // a single node has its own checks
+    const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#nodesWithStalledDisk({ onlyMeta: false }) : []; // a single node has its own checks
     const slowLinks = describeSlowLinks(this.#deps.states?.() ?? new Map());
     const findings = [
       stalled.length > 0 && `a disk is stalled on ${listOf(stalled)}`,

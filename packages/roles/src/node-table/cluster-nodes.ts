@@ -10,7 +10,7 @@ import type { NodeTable } from './node-table.js';
 export interface MissingNode {
   readonly node: number;
   readonly reason: string;
-  /** Set if the node's version does not know the query. */
+  /** Set if the node's version does not know the query. It is a field of the JSON of /clients. */
   readonly failure?: 'unsupported';
 }
 
