@@ -384,7 +384,8 @@ export class ShardAppender<P> {
         if (target.inFlight[0] === batch) this.#stored(target, batch, result);
         else this.#settleLater(target, batch, { kind: 'stored', result });
       },
-      (error: unknown) => {
+      (reason: unknown) => {
+        const error = reason ?? new Error('storage rejected an append without an error'); // undefined means success
         if (producer === undefined && isResponseLost(error)) this.#settleLater(target, batch, { kind: 'lost', error });
         else this.#failed(target, batch, error);
       },
