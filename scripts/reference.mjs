@@ -103,11 +103,13 @@ function brokerOptions(options) {
   return generatedSource(`export const BROKER_OPTIONS = ${JSON.stringify(tables)} as const;`);
 }
 
-function optionDocs(options) {
-  const members = options.map(([name, { description: text, standard, low, high }]) => {
+async function optionDocs(options) {
+  const { publicName } = await load('packages/node-runtime/src/config/units.ts');
+  const members = options.map(([name, { description: text, setting, standard, low, high }]) => {
     const shown = (value) => (typeof value === 'number' ? value.toLocaleString('en-US') : `\`${value}\``);
     const range = high < Number.MAX_SAFE_INTEGER ? ` Range: ${shown(low)} to ${shown(high)}.` : '';
-    const description = `${text} Default: ${standard === undefined ? 'unset' : shown(standard)}.${range}`;
+    const key = setting === undefined ? '' : ` Setting: \`${publicName(setting)}\`.`;
+    const description = `${text} Default: ${standard === undefined ? 'unset' : shown(standard)}.${range}${key}`;
     const lines = description.match(/\S.{0,110}(?= |$)/g);
     const comment = lines.length === 1 ? `/** ${description} */` : `/**\n * ${lines.join('\n * ')}\n */`;
     return `${comment}\n${name}: unknown;`;

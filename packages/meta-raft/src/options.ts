@@ -59,13 +59,17 @@ export interface StartMetaOptions {
   readonly tls?: TlsOption | undefined;
   /** The grpc-js channel credentials for TLS between nodes, with your own server as `rpc`. Default: plaintext. */
   readonly credentials?: RpcCredentials | undefined;
-  /** Default: 50 ms ticks, a heartbeat every 2 ticks, and an election after 12 to 24 ticks without a heartbeat. */
+  /**
+   * Default: 50 ms ticks, a heartbeat every 2 ticks, and an election after 12 to 24 ticks without a heartbeat.
+   * Settings: `meta.heartbeat` and `meta.election`.
+   */
   readonly timing?: { readonly tickMs?: number; readonly heartbeatTicks?: number; readonly electionTicks?: number };
   /** The timeout for a call including retries, in milliseconds. Default 10,000; range 1 to 600,000. */
   readonly requestTimeoutMs?: number;
   /**
    * The disk reserve in bytes. With less free space the node is low on disk. If no quorum has enough space, only writes
-   * that free space are accepted. 0 accepts writes until the disk is full. Default 64 MiB.
+   * that free space are accepted. 0 accepts writes until the disk is full. Default 64 MiB. Setting:
+   * `meta.disk_reserve_size`.
    */
   readonly diskReserveBytes?: number;
   /**
@@ -76,7 +80,7 @@ export interface StartMetaOptions {
   readonly historyBytesMax?: number;
   /**
    * The startup timeout in milliseconds. It limits the wait for a leader, and the time without progress while catching
-   * up. Default 30,000; range 1 to 600,000.
+   * up. Default 30,000; range 1 to 600,000. Setting: `start.deadline`.
    */
   readonly startTimeoutMs?: number;
   /** A pino logger or `console`. Default: nothing is logged. */

@@ -10,7 +10,7 @@ export interface JournalOptions {
    * The data directory, which holds `journal.json`, `wal/` and `segments/`. A single directory is created if it is
    * missing. To use several disks, list one directory per disk. Listed directories must already exist, so that an
    * unmounted disk is detected. Byte limits apply per directory. Cache sizes and openFilesMax apply to all directories
-   * together.
+   * together. Setting: `journal.data_dirs`.
    */
   readonly directory: string | readonly string[];
   /**
@@ -27,14 +27,15 @@ export interface JournalOptions {
 
   /**
    * The size at which a segment is closed, in bytes. A segment is the unit of retention and repair. Default: 256 MiB.
-   * Maximum: 1 GiB.
+   * Maximum: 1 GiB. Setting: `journal.segment_size`.
    */
   readonly segmentBytes?: number;
   /** The segment size for compacted shards, in bytes. Only closed segments are compacted. Default: 32 MiB. */
   readonly compactSegmentBytes?: number;
   /**
    * The age at which a non-empty segment is closed, in milliseconds, so that time-based retention can delete it.
-   * Default: 1 hour; a segment below 1 MiB then stays open for a thirtieth of its shard's retention time.
+   * Default: 1 hour; a segment below 1 MiB then stays open for a thirtieth of its shard's retention time. Setting:
+   * `journal.segment_age`.
    */
   readonly segmentAgeMs?: number;
   /**
@@ -52,7 +53,10 @@ export interface JournalOptions {
   readonly keyTagIndexBytes?: number;
   /** @deprecated Use `keyTagIndexBytes`. */
   readonly labelIndexBytes?: number;
-  /** Memory for the most recent records of all shards, in bytes, so that tail reads avoid the disk. Default: 64 MiB. */
+  /**
+   * Memory for the most recent records of all shards, in bytes, so that tail reads avoid the disk. Default: 64 MiB.
+   * Setting: `journal.tail_cache_size`.
+   */
   readonly tailCacheBytes?: number;
   /**
    * Maximum bytes of appends that are accepted but not yet durable. Further appends fail with OVERLOADED. Default: 192
@@ -94,7 +98,7 @@ export interface JournalOptions {
 
   /**
    * The free space below which appends fail with DISK_FULL, in bytes. Leaves space for the WAL and segments. Default:
-   * 256 MiB.
+   * 256 MiB. Setting: `journal.disk_reserve_size`.
    */
   readonly diskReserveBytes?: number;
   /**
@@ -189,19 +193,21 @@ export interface JournalOptions {
   readonly repairBytesPerSecond?: number;
   /**
    * With an object store, a closed segment is uploaded when its newest record reaches this age, in milliseconds.
-   * Default: 3,600,000, so that records with a short retention are never uploaded.
+   * Default: 3,600,000, so that records with a short retention are never uploaded. Setting: `journal.tier.after`.
    */
   readonly tierAfterMs?: number;
   /**
    * Bytes of the newest segments that stay on local disk. Older segments are deleted locally after their upload.
-   * Default: 10 GiB.
+   * Default: 10 GiB. Setting: `journal.tier.keep_local_size`.
    */
   readonly tierKeepLocalBytes?: number;
-  /** Interval between checks for segments to upload, in milliseconds. Default: 60,000. */
+  /**
+   * Interval between checks for segments to upload, in milliseconds. Default: 60,000. Setting: `journal.tier.interval`.
+   */
   readonly tierIntervalMs?: number;
   /**
    * Cache size for data fetched from the object store, in bytes. Default: 32 MiB, which holds one block for each of 64
-   * readers.
+   * readers. Setting: `journal.tier.cache_size`.
    */
   readonly tierCacheBytes?: number;
   /**

@@ -23,7 +23,7 @@ export interface ConnectMetaOptions extends ClientOptions {
   readonly group?: GroupName;
   /**
    * The host:port of metadata nodes. One live node is enough, because each serves all requests and lists the other
-   * members.
+   * members. Settings: `meta.peers` or `join`.
    */
   readonly endpoints: readonly string[];
   /** Members previously reported through `onMembers`. They are used as additional endpoints. Default: none. */
@@ -61,9 +61,14 @@ export interface ConnectEtcdOptions extends ClientOptions {
   readonly endpoints: readonly string[];
   /** A key prefix that is invisible to users of the client. At most 256 bytes; default none. */
   readonly namespace?: string;
-  /** The credentials, if etcd has authentication enabled. Default: none. */
+  /**
+   * The credentials, if etcd has authentication enabled. Default: none. Settings: `meta.etcd.username` and `password`.
+   */
   readonly user?: { readonly name: string; readonly password: string };
-  /** PEM data for https endpoints: the trusted CAs (by default the system's), and the client certificate and key. */
+  /**
+   * PEM data for https endpoints: the trusted CAs (by default the system's), and the client certificate and key.
+   * Settings: `meta.etcd.ca`, `cert` and `key`.
+   */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
   /**
    * The timeout for a call including retries, in milliseconds. Default 10,000, above etcd's own 7 s; range 1 to

@@ -33,12 +33,12 @@ export interface AuthOptions {
   readonly sessionTakeover?: 'any' | 'same-user' | undefined;
   /**
    * The field of a verified client certificate to use as the user name. Default: none, so the certificate only grants
-   * access to the listener.
+   * access to the listener. Setting: `mqtt.auth.certificate_username`.
    */
   readonly certificate?: CertificateName | undefined;
   /**
    * `identity` uses the identity of a pre-shared key as the user name. In `order`, this check is part of the
-   * `certificate` method. Default: none.
+   * `certificate` method. Default: none. Setting: `mqtt.auth.psk_username`.
    */
   readonly psk?: 'identity' | undefined;
   /** JWT authentication. Default: tokens are treated as ordinary passwords. */
@@ -50,7 +50,7 @@ export interface AuthOptions {
    * certificate, jwt, password, http (cheapest first).
    */
   readonly order?: readonly AuthMethod[];
-  /** Access rules. Default: only those in the metadata. */
+  /** Access rules. Default: only those in the metadata. Settings: `mqtt.acl`. */
   readonly acl?: AclOptions;
 }
 

@@ -26,9 +26,15 @@ import { type LoginFields, withPermissions } from './login-permissions.js';
 
 export interface HttpAuthOptions {
   readonly url: string;
-  /** Request timeout in milliseconds, 1 to 60,000. Default 5,000, which is below the admission timeout. */
+  /**
+   * Request timeout in milliseconds, 1 to 60,000. Default 5,000, which is below the admission timeout. Setting:
+   * `mqtt.auth.http.timeout`.
+   */
   readonly timeoutMs?: number | undefined;
-  /** How long `allow` is cached, in milliseconds, up to an hour. Default 0, so that revocations apply immediately. */
+  /**
+   * How long `allow` is cached, in milliseconds, up to an hour. Default 0, so that revocations apply immediately.
+   * Setting: `mqtt.auth.http.cache`.
+   */
   readonly cacheMs?: number | undefined;
   /** The statuses that the service uses as a denial. Any other status but 200 is an outage. Default 401 and 403. */
   readonly denyStatuses?: readonly number[] | undefined;

@@ -30,18 +30,21 @@ import { registerHttpAuthorizerMetrics } from './metrics.js';
 
 export interface HttpAuthorizerOptions {
   readonly url: string;
-  /** Request timeout in milliseconds, 1 to 60,000, without the time in the queue. Default 2,000. */
+  /**
+   * Request timeout in milliseconds, 1 to 60,000, without the time in the queue. Default 2,000. Setting:
+   * `mqtt.acl.http.timeout`.
+   */
   readonly timeoutMs?: number | undefined;
   /**
    * How long a verdict is cached, in milliseconds, up to an hour. Default 10,000: a sensor causes about six requests a
-   * minute, and a revocation applies within ten seconds.
+   * minute, and a revocation applies within ten seconds. Setting: `mqtt.acl.http.cache`.
    */
   readonly cacheMs?: number | undefined;
   /** The statuses that the service uses as a denial. Any other status but 200 is an outage. Default 401 and 403. */
   readonly denyStatuses?: readonly number[] | undefined;
   /**
    * Maximum concurrent requests, 1 to 4,096. Default 64, which allows thousands of requests a second without
-   * overloading the service.
+   * overloading the service. Setting: `mqtt.acl.http.max_at_once`.
    */
   readonly concurrencyMax?: number | undefined;
   /** @deprecated Use `concurrencyMax`. */

@@ -15,9 +15,9 @@ import { SILENCE_MS } from './peer-connection-pool.js';
 import { hangUp } from './peer-route.js';
 
 export interface BrokerPortOptions {
-  /** The address to listen on. */
+  /** The address to listen on. Setting: `mqtt.cluster.bind`. */
   readonly host: string;
-  /** 0 selects a free port. */
+  /** 0 selects a free port. Setting: `mqtt.cluster.bind`. */
   readonly port: number;
   /** PEM data. A peer without a certificate from this CA is refused. Default: no TLS. */
   readonly tls?: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } | undefined;

@@ -41,7 +41,7 @@ export interface BrokerClusterOptions {
   readonly nodeId?: number;
   /** @deprecated Use `nodeId`. */
   readonly node?: number;
-  /** The address at which peers connect to this broker. */
+  /** The address at which peers connect to this broker. Setting: `mqtt.cluster.advertise`. */
   readonly address: string;
   /** @internal Where peers reach this broker over gRPC. */
   readonly grpc?: GrpcEndpoint | undefined;
@@ -50,7 +50,7 @@ export interface BrokerClusterOptions {
   /** Also accepted from peers, during a rotation of `secret`. */
   readonly additionalSecret?: string | undefined;
   readonly network: BrokerNetwork;
-  /** Maximum bytes of unconfirmed messages per peer. */
+  /** Maximum bytes of unconfirmed messages per peer. Setting: `mqtt.cluster.max_unconfirmed_size`. */
   readonly unconfirmedBytesMax: number;
   /** @internal Whether the cluster has assigned the node id, so that it may never return. */
   readonly isEphemeral?: boolean;

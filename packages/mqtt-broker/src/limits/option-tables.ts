@@ -365,7 +365,8 @@ export const SESSION_OPTIONS = {
   messageShards: {
     description:
       'The number of message shards to which topics are hashed. If unset, one shard holds all topics, which ' +
-      "preserves a publisher's order across topics. With more shards, order is preserved only per topic.",
+      "preserves a publisher's order across topics. With more shards, order is preserved only per topic. " +
+      '**This is not the setting `mqtt.cluster.message_shards`, whose option is `publisherShards`.**',
     standard: undefined,
     low: 1,
     high: 1024,
@@ -609,7 +610,7 @@ export const SESSION_OPTIONS = {
   commitDelayMs: {
     description:
       'While many clients each publish occasionally, their messages wait this long to share a disk sync, in ' +
-      'milliseconds.',
+      'milliseconds. The setting is `mqtt.commit_delay`, whose default differs.',
     standard: 0,
     low: 0,
     high: 100,

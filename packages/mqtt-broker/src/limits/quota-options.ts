@@ -19,11 +19,20 @@ export interface QuotaOptions {
   readonly messagesPerSecond?: number | undefined;
   /** The topics, payloads and properties of published messages; at least 1,024. Further messages are delayed. */
   readonly bytesPerSecond?: number | undefined;
-  /** The stored, retained and delayed messages, whether or not they are delivered later. Further ones are refused. */
+  /**
+   * The stored, retained and delayed messages, whether or not they are delivered later. Further ones are refused.
+   * Setting: `quotas.NAME.stored_per_day`.
+   */
   readonly storedBytesPerDay?: number | undefined;
-  /** Further clients are refused. A client can always replace its own connection. */
+  /**
+   * Further clients are refused. A client can always replace its own connection. Setting:
+   * `quotas.NAME.max_connections`.
+   */
   readonly connectionsMax?: number | undefined;
-  /** Further persistent sessions are refused. A client can always resume its session. */
+  /**
+   * Further persistent sessions are refused. A client can always resume its session. Setting:
+   * `quotas.NAME.max_sessions`.
+   */
   readonly sessionsMax?: number | undefined;
 }
 

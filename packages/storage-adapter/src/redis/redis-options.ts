@@ -9,11 +9,16 @@ import {
 import { checkServerUrl } from '../external-backend/server-url.js';
 
 export interface RedisSentinelOptions {
-  /** At least one address. Connections use TLS if the URL starts with `rediss://`. */
+  /**
+   * At least one address. Connections use TLS if the URL starts with `rediss://`. Setting: `storage.redis.sentinels`.
+   */
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
-  /** The credentials for the Sentinels, which are separate from the master's. Default: none. */
+  /**
+   * The credentials for the Sentinels, which are separate from the master's. Default: none. Setting:
+   * `storage.redis.sentinel_username`.
+   */
   readonly username?: string | undefined;
-  /** Default: none. */
+  /** Default: none. Setting: `storage.redis.sentinel_password`. */
   readonly password?: string | undefined;
 }
 

@@ -20,7 +20,10 @@ export interface S3StorageOptions extends ExternalStorageOptions {
   readonly region?: string;
   /** The prefix of all keys, so that the bucket can be shared. Default `robustmq/`. */
   readonly prefix?: string;
-  /** By default, the AWS SDK finds the credentials in the environment, shared files or the instance role. */
+  /**
+   * By default, the AWS SDK finds the credentials in the environment, shared files or the instance role. Settings:
+   * `storage.s3.access_key_id` and `secret_access_key`.
+   */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
   /** The socket idle timeout in milliseconds. Default 30,000, because a loaded store can pause. */
   readonly socketTimeoutMs?: number;

@@ -53,19 +53,19 @@ export interface BrokerOptions {
   /** Sessions, queues, retention and streams. Each option has its own default. */
   readonly engine?: EngineOptions;
   /**
-   * Up to 256 topic rewrite rules, such as `publish old/+/# -> new/${1}/${2}`. See docs/topics.md for the
-   * syntax. Default: none.
+   * Up to 256 topic rewrite rules, such as `publish old/+/# -> new/${1}/${2}`. See docs/topics.md for the syntax.
+   * Default: none. Setting: `mqtt.topics.rewrite`.
    */
   readonly rewrite?: readonly string[];
   /**
    * Up to 64 subscriptions that every client gets on connect, as objects or strings such as `qos=1 inbox/${clientid}`.
-   * Default: none.
+   * Default: none. Setting: `mqtt.topics.auto_subscribe`.
    */
   readonly autoSubscribe?: readonly (AutoSubscription | string)[];
   /**
    * The ids of clients that cannot handle several Subscription Identifiers in one message; `*` matches any text. For
    * them, a message that matches several identifiers carries none. Default `['nodered*']`, the ids that Node-RED
-   * generates.
+   * generates. Setting: `mqtt.topics.single_identifier_clients`.
    */
   readonly singleIdentifierClients?: readonly string[];
   /** The publish interval of `$SYS` topics; 0 disables them. Default 10,000, as in Mosquitto. */

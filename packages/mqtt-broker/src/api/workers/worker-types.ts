@@ -12,13 +12,25 @@ export interface WorkOptions {
   readonly closeTimeoutMs?: number | undefined;
   /** `hash_topic` and `hash_client` handle each topic or publisher in order, one at a time. Default: `shareStrategy`. */
   readonly strategy?: ShareStrategyName | null | undefined;
-  /** The number of failed attempts after which a message becomes a dead letter. 1 to 1,000. Default 10. */
+  /**
+   * The number of failed attempts after which a message becomes a dead letter. 1 to 1,000. Default 10. Setting:
+   * `queues.NAME.max_deliveries`.
+   */
   readonly deliveriesMax?: number | null | undefined;
-  /** The delay before the first retry, which doubles up to five times. 10 ms to 1 hour. Default 1,000. */
+  /**
+   * The delay before the first retry, which doubles up to five times. 10 ms to 1 hour. Default 1,000. Setting:
+   * `queues.NAME.retry_delay`.
+   */
   readonly retryDelayMs?: number | null | undefined;
-  /** A handler that takes longer is aborted, which is a failed attempt. Default: no timeout. */
+  /**
+   * A handler that takes longer is aborted, which is a failed attempt. Default: no timeout. Setting:
+   * `queues.NAME.ack_timeout`.
+   */
   readonly ackTimeoutMs?: number | null | undefined;
-  /** The unacknowledged messages of each member of the queue. Default: 16, or `concurrency` if that is more. */
+  /**
+   * The unacknowledged messages of each member of the queue. Default: 16, or `concurrency` if that is more. Setting:
+   * `queues.NAME.max_inflight`.
+   */
   readonly inflightMax?: number | null | undefined;
 }
 

@@ -35,13 +35,13 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   readonly streams?: readonly (StreamPolicy | string)[];
   /**
    * Rules that route topics to a named storage, such as `redis telemetry/#`. The first matching rule applies
-   * (storage/log/storage-rules.ts). Pass the storages to startBroker(). Default: none.
+   * (storage/log/storage-rules.ts). Pass the storages to startBroker(). Default: none. Setting: `storage.rules`.
    */
   readonly storageRules?: readonly (StorageRule | string)[];
   /**
    * Topics that raise an alarm below `$silent/` when they stop: `sensors/#` learns each topic's limit, and
-   * `freezer/# silent=10m` sets it. `silent=off` excludes a filter, and an empty list turns the feature off.
-   * Default: `['#']`.
+   * `freezer/# silent=10m` sets it. `silent=off` excludes a filter, and an empty list turns the feature off. Default:
+   * `['#']`. Setting: `mqtt.topics.watch`.
    */
   readonly watch?: readonly string[];
   /**
@@ -52,11 +52,14 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   /** Like `queues`, but a queue has no retries and no delivery limit unless its entry sets them. Default: none. */
   readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
   /**
-   * Whether each client's state is retained at `$presence/<client id>`. Set it on all brokers of a cluster.
-   * Default: false.
+   * Whether each client's state is retained at `$presence/<client id>`. Set it on all brokers of a cluster. Default:
+   * false. Setting: `mqtt.presence.enabled`.
    */
   readonly presence?: boolean;
-  /** How long the presence of an offline client is retained, in seconds. Default: 86,400. Range: 1 to 4,294,967,295. */
+  /**
+   * How long the presence of an offline client is retained, in seconds. Default: 86,400. Range: 1 to 4,294,967,295.
+   * Setting: `mqtt.presence.offline_expiry`.
+   */
   readonly presenceExpirySeconds?: number;
 }
 

@@ -16,9 +16,9 @@ export interface ListenerAuth {
   readonly anonymous?: 'loopback' | 'everywhere' | 'nowhere' | undefined;
   /** Only the users in this file can log in with a password on this listener. Default: the broker's users. */
   readonly passwordFile?: string | undefined;
-  /** Default: as in the broker's `auth`. */
+  /** Default: as in the broker's `auth`. Setting: `mqtt.listeners.NAME.auth.certificate_username`. */
   readonly certificate?: 'none' | 'common_name' | 'alternative_name' | undefined;
-  /** Default: as in the broker's `auth`. */
+  /** Default: as in the broker's `auth`. Setting: `mqtt.listeners.NAME.auth.psk_username`. */
   readonly psk?: 'none' | 'identity' | undefined;
   /**
    * The built-in methods of this listener, which may omit configured ones. Authenticators in `hooks` still apply.
@@ -37,9 +37,10 @@ export interface CommonListenerOptions {
 export interface TcpListenerOptions extends CommonListenerOptions {
   /**
    * Default `127.0.0.1`, which accepts only local connections, as does `localhost` (127.0.0.1 and ::1). Use `0.0.0.0`
-   * or `::` for all interfaces.
+   * or `::` for all interfaces. Setting: `mqtt.listeners.NAME.bind`.
    */
   readonly host?: Host;
+  /** Setting: `mqtt.listeners.NAME.bind`. */
   readonly port: number;
   /**
    * Addresses and networks of load balancers, such as `10.0.0.0/8`. Their connections must start with a PROXY protocol
@@ -51,7 +52,10 @@ export interface TcpListenerOptions extends CommonListenerOptions {
    * must state that the load balancer verified the certificate. Default `ignored`.
    */
   readonly proxyCertificates?: 'ignored' | 'trusted';
-  /** Maximum concurrent connections on this listener. Default: the node's limit. */
+  /**
+   * Maximum concurrent connections on this listener. Default: the node's limit. Setting:
+   * `mqtt.listeners.NAME.max_connections`.
+   */
   readonly connectionsMax?: number;
 }
 
@@ -67,6 +71,7 @@ export interface WebSocketListenerOptions extends TcpListenerOptions {
   readonly trustedProxies?: readonly string[];
 }
 
+/** The setting for `kind` is `mqtt.listeners.NAME.protocol`. */
 export type ListenerOptions =
   | ({ readonly kind: 'tcp' } & TcpListenerOptions)
   | ({ readonly kind: 'tls'; readonly tls: TlsOptions } & TcpListenerOptions)
@@ -81,11 +86,15 @@ export type ListenerOptions =
  */
 export interface QuicListenerOptions extends CommonListenerOptions {
   readonly kind: 'quic';
-  /** The host to bind, as for the other kinds. Default `127.0.0.1`. */
+  /** The host to bind, as for the other kinds. Default `127.0.0.1`. Setting: `mqtt.listeners.quic.bind`. */
   readonly host?: Host;
+  /** Setting: `mqtt.listeners.quic.bind`. */
   readonly port: number;
   readonly tls: Pick<TlsOptions, 'certificates'>;
-  /** Maximum concurrent connections, as for the other kinds. Default: `limits.connectionsMax`. */
+  /**
+   * Maximum concurrent connections, as for the other kinds. Default: `limits.connectionsMax`. Setting:
+   * `mqtt.listeners.quic.max_connections`.
+   */
   readonly connectionsMax?: number;
 }
 

@@ -31,7 +31,8 @@ import type { OnRevocationList } from './transport.js';
 export interface TlsOptions {
   /**
    * PEM files. The first certificate is used if the client sends no server name or no certificate matches it. An RSA
-   * and an ECDSA certificate for the same names are both offered. May be empty if `pskFile` is set.
+   * and an ECDSA certificate for the same names are both offered. May be empty if `pskFile` is set. Settings:
+   * `mqtt.listeners.NAME.cert` and `key`.
    */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
   /**

@@ -16,13 +16,25 @@ export interface ShareGroupPolicy {
   readonly filter?: string | undefined;
   /** How the group chooses the member for a message. Default: `shareStrategy`. */
   readonly strategy?: ShareStrategyName | undefined;
-  /** A member that takes longer to acknowledge a message is disconnected. 100 ms to 24 hours. Default: no timeout. */
+  /**
+   * A member that takes longer to acknowledge a message is disconnected. 100 ms to 24 hours. Default: no timeout.
+   * Setting: `queues.NAME.ack_timeout`.
+   */
   readonly ackTimeoutMs?: number | undefined;
-  /** The number of failed deliveries after which a message becomes a dead letter. 1 to 1,000. Default: no limit. */
+  /**
+   * The number of failed deliveries after which a message becomes a dead letter. 1 to 1,000. Default: no limit.
+   * Setting: `queues.NAME.max_deliveries`.
+   */
   readonly deliveriesMax?: number | undefined;
-  /** Unacknowledged messages per member. 1 to 65,535. Default: 16 for a declared queue, otherwise the send window. */
+  /**
+   * Unacknowledged messages per member. 1 to 65,535. Default: 16 for a declared queue, otherwise the send window.
+   * Setting: `queues.NAME.max_inflight`.
+   */
   readonly inflightMax?: number | undefined;
-  /** The delay before the first retry of a failed or rejected message. 10 ms to 1 hour. Default: no delay. */
+  /**
+   * The delay before the first retry of a failed or rejected message. 10 ms to 1 hour. Default: no delay. Setting:
+   * `queues.NAME.retry_delay`.
+   */
   readonly retryDelayMs?: number | undefined;
   /** The users who may subscribe, up to 1,000. It does not restrict work(). Default: all who may read the topics. */
   readonly consumers?: readonly string[] | undefined;

@@ -12,15 +12,17 @@ import { overlaps, parseTopicFilter } from '../../protocol/topic-filter.js';
 export interface StreamPolicy {
   /** 1 to 64 characters of A-Z a-z 0-9 _ - */
   readonly name: string;
+  /** The topics whose messages the stream stores. Setting: `streams.NAME.filter`. */
   readonly topicFilter: string;
   /**
    * How long a message can be replayed, in milliseconds; 0 means unlimited. It also limits how long messages of these
-   * topics are queued for offline sessions. Default: 7 days, as for other queued messages.
+   * topics are queued for offline sessions. Default: 7 days, as for other queued messages. Setting:
+   * `streams.NAME.retention`.
    */
   readonly retentionMs?: number;
   /**
    * Size limit in bytes, above which the oldest messages are deleted. Default: 0 (unlimited), because a suitable limit
-   * depends on the disk.
+   * depends on the disk. Setting: `streams.NAME.max_size`.
    */
   readonly retentionBytes?: number;
   /**
