@@ -1,25 +1,28 @@
 #!/usr/bin/env node
 // Generates docs/reference/api and each library's api-report.md from the sources. With --check, it writes nothing and
-// fails if a file is out of date. It always fails if a public signature uses a type that is not exported.
+// fails if a file is out of date. It always fails if a public signature uses a type that is not exported, or if
+// intended-use.mjs does not classify an entry point.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { declarationReport } from './declaration-report.mjs';
 import { entryPointsOf } from './entry-points.mjs';
+import { entryPointsPage, useOf } from './intended-use.mjs';
 import { referencePages } from './reference.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const LIBRARIES = ['mqtt-broker', 'meta-raft', 'journal-engine', 'storage-adapter', 'cluster'];
-/** These serve the server and this repository's tests. They are in the reports, but not in the reference. */
-const UNDOCUMENTED =
-  /^(mqtt-broker\/(internal|cluster|processes|client(\/internal)?)|(meta-raft|storage-adapter)\/internal|(meta-raft|journal-engine)\/testing)$/;
+/** Its reference is written by hand. */
+const CLIENT = { name: 'mqtt-broker/client', page: '../client.md' };
 const REFERENCE = 'docs/reference/api';
+const OVERVIEW = `${REFERENCE}/entry-points.md`;
 const COMMAND = 'node tools/api-docs/generate.mjs';
 
 const entryPoints = LIBRARIES.flatMap((library) => entryPointsOf(root, library));
+const documented = entryPoints.filter((entry) => useOf(entry) === 'application' && entry.name !== CLIENT.name);
 const program = createProgram();
-const files = new Map([...LIBRARIES.map(reportOf), ...(await reference())]);
+const files = new Map([...LIBRARIES.map(reportOf), overview(), ...(await reference())]);
 for (const page of pagesIn(join(root, REFERENCE)))
   if (!files.has(join(REFERENCE, page))) update(join(REFERENCE, page), undefined);
 for (const [name, text] of files) update(name, text);
@@ -46,8 +49,14 @@ function reportOf(library) {
   return [`packages/${library}/api-report.md`, text.join('\n')];
 }
 
+function overview() {
+  const pages = new Map(documented.map(({ name }) => [name, `${name}.md`])).set(CLIENT.name, CLIENT.page);
+  const { sections, problems } = entryPointsPage(root, (name) => pages.get(name));
+  for (const problem of problems) fail(`${problem}: correct tools/api-docs/intended-use.mjs`);
+  return [OVERVIEW, `${['# Entry points', `<!-- written by ${COMMAND} -->`, ...sections].join('\n\n')}\n`];
+}
+
 async function reference() {
-  const documented = entryPoints.filter(({ name }) => !UNDOCUMENTED.test(name));
   return Array.from(await referencePages(program, documented), ([name, sections]) => {
     const page = `${REFERENCE}/${name}.md`;
     const link = (text, target) => `[${text}](${posix.relative(posix.dirname(page), target)})`;
@@ -56,6 +65,7 @@ async function reference() {
     const links = [
       link('README', `packages/${library}/README.md`),
       link('error codes', 'docs/reference/errors.md'),
+      link('all entry points', OVERVIEW),
       ...others.map((entry) => link(entry.name, `${REFERENCE}/${entry.name}.md`)),
     ];
     const head = [

@@ -10,14 +10,14 @@ import * as clock from '@robustmq/stdx/clock';
 import { Etcd3 } from 'etcd3';
 import * as client from '../src/client/index.js';
 import * as door from '../src/index.js';
+import * as inMemory from '../src/memory/index.js';
 import { EtcdServer, etcdInstalled } from '../src/testing/etcd-server.js';
-import * as testing from '../src/testing/index.js';
 import { freeAddress } from './free-address.js';
 
 const DOORS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   '@robustmq/meta-raft': { ...door },
   '@robustmq/meta-raft/client': { ...client },
-  '@robustmq/meta-raft/testing': { ...testing },
+  '@robustmq/meta-raft/memory': { ...inMemory },
   '@robustmq/stdx/clock': { ...clock },
   etcd3: { Etcd3 },
 };
