@@ -23,12 +23,11 @@ imagePullSecrets: []
 existingSecret: ""
 
 # The content of robust-server.toml, as YAML. A change restarts the pods one at a time.
+# Access rules, queues, streams, bridges and retention belong in the stored configuration: see docs/kubernetes.md#values.
 settings:
   http:
     open: [health, metrics]
-  # journal: { retention: 30d }
-  # queues:
-  #   workers: { filter: "jobs/#" }
+  # log: { level: debug }
 # Added to the server and backup pods, for example for passwords and certificates.
 env: []
 volumes: []
