@@ -375,6 +375,14 @@ it('runs more jobs at once than the send window of a client', async () => {
   expect(jobs).toHaveLength(1100);
 });
 
+it('names max_inflight if it is below the concurrency of a worker', async () => {
+  const warnings = async () => (await test.broker.queues.get('billing'))?.warnings;
+  await manualWorker({ concurrency: 3, inflightMax: 3 });
+  expect(await warnings()).toEqual([]);
+  await test.broker.queues.add('billing', { inflightMax: 2 });
+  expect(await warnings()).toEqual([expect.stringContaining('because its max_inflight is 2')]);
+});
+
 it('runs large jobs up to the memory budget, and then names it', async () => {
   await test.close();
   test = await TestBroker.start({ logger: { warn }, engine: { queuedBytesMax: 1000, queuedNodeBytesMax: 1_000_000 } });

@@ -245,7 +245,26 @@ describe('A broker without QoS 1 and 2', () => {
   });
 });
 
+it("The node's limit counts only the subscriptions above 1,000 of each session", async () => {
+  await start({ engine: { subscriptionsNodeMax: 1 } });
+  const [first, second] = [await broker.connect(), await broker.connect()];
+  const own = Array.from({ length: 1000 }, (_, i) => `own/${i}`);
+  expect((await first.subscribe([...own, 'a', 'b'])).reasonCodes.slice(-2)).toEqual([0, ReasonCode.quotaExceeded]);
+  expect((await second.subscribe([...own, 'a'])).reasonCodes.slice(-2)).toEqual([0, ReasonCode.quotaExceeded]);
+  await first.unsubscribe('a');
+  expect((await second.subscribe('a')).reasonCodes).toEqual([0]);
+});
+
 describe('An automatic subscription', () => {
+  it('is logged if it is refused, because it has no SUBACK', async () => {
+    const warn = jest.fn();
+    await start({ autoSubscribe: ['a', 'b'], engine: { subscriptionsMax: 1 }, logger: { ...nullLogger, warn } });
+    await broker.connect(DURABLE);
+    await broker.idle();
+    const refused = [{ topicFilter: 'b', reasonCode: '0x97' }];
+    expect(warn).toHaveBeenCalledWith({ clientId: 'x', refused }, 'automatic subscriptions were refused');
+  });
+
   it('does not override a subscription that the client created', async () => {
     await start({ autoSubscribe: ['qos=0 t'] });
     const first = await broker.connect(DURABLE);
