@@ -28,7 +28,7 @@ export function createConnectComponents(
   const { sessionLogManager, lowWatermarks, dispatched, cursors, registry, stats, replays, pendingRetained } = deps;
   const { retainedOnSubscribe, publishPath, delayed, duplicatePublish, hasAbandonedAppend, catchUp } = deps;
   const { scanBacklog, checkpoints, sessionLog, qos2Tracker, unreleased, subscriptions, pendingWrites, routing } = deps;
-  const { recheck, wills, lifecycle, factory } = deps;
+  const { recheck, wills, lifecycle, factory, pendingStarts } = deps;
 
   // Limits waits for the metadata.
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
@@ -63,7 +63,7 @@ export function createConnectComponents(
     cursors,
     replays,
     retainedOnSubscribe,
-    subscriptions,
+    pendingStarts,
     hasAbandonedAppend,
   });
   // Takes over the sessions of stopped brokers.
@@ -111,6 +111,7 @@ export function createConnectComponents(
     duplicatePublish,
     delayed,
     subscriptions,
+    pendingStarts,
     recheck,
     unreleased,
     qos2Tracker,

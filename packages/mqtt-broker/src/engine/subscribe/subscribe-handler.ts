@@ -44,7 +44,7 @@ import { NO_PACKET } from '../contract/engine-contract.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
 import { inheritGrants, isInherited } from './inherited-grants.js';
-import { type PendingStarts, type StartOutcome, SUBACK_MS_MAX } from './pending-starts.js';
+import { type PendingStarts, SUBACK_MS_MAX } from './pending-starts.js';
 import type { Reservation, RetainedOnSubscribe } from './retained-on-subscribe.js';
 
 /** Limit on the downgrades remembered per subscription. */
@@ -219,7 +219,7 @@ export class SubscribeHandler {
     const hasQueue = session.lifetime === 'durable' && session.subscriptionCount > 0;
     const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
     // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
-    const started = this.started(session);
+    const started = this.#deps.pendingStarts.started(session);
     const added = granted.filter(({ before }) => before === undefined);
     const reservation = retainedOnSubscribe.reserve(session, granted.filter(sendsRetained), {
       started,
@@ -273,11 +273,6 @@ export class SubscribeHandler {
       return this.#deps.retainedOnSubscribe.send(session, granted.filter(sendsRetained), reservation);
     });
     await Promise.all(sending);
-  }
-
-  /** Resolves when the session's new subscriptions have taken effect. Returns undefined if they have. */
-  started(session: Session): Promise<StartOutcome> | undefined {
-    return this.#deps.pendingStarts.started(session);
   }
 
   /** Activates all subscriptions that are not rejected. Returns one code per filter, in order. [MQTT-3.8.4-6] */

@@ -14,7 +14,7 @@ it('does not transfer a session while it is unknown which messages of its client
     hasAbandonedAppend: () => hasAbandonedAppend,
     replays: { commit: async () => {} },
     cursors,
-    subscriptions: { started: () => undefined },
+    pendingStarts: { started: () => undefined },
   } as never;
   const session = {
     durable: { unackedRanges: () => [], sentBelow: () => 0, qos2Snapshot: () => [] },
