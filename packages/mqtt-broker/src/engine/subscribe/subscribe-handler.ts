@@ -99,11 +99,10 @@ interface Granted extends ActiveSubscription {
   readonly kept: Promise<void>;
   /** The client's previous subscription to this filter. */
   readonly before: ActiveSubscription | undefined;
-  /** Whether retained messages are sent for the subscription. */
-  readonly retained: 'begin' | 'none';
+  readonly getsRetained: boolean;
 }
 
-const sendsRetained = ({ retained }: Granted): boolean => retained === 'begin';
+const getsRetained = (granted: Granted): boolean => granted.getsRetained;
 
 /** The result for consecutive filters of a SUBSCRIBE. */
 interface AppliedPart {
@@ -141,6 +140,11 @@ interface Activated {
   readonly record: SubscriptionRecord;
   /** Whether a replay restarts or resumes from its cursor. */
   readonly replay: 'restart' | 'resume';
+}
+
+interface Withdrawal {
+  /** Whether a peer or another client now has the lock of an exclusive filter, which must then not be freed. */
+  readonly isHeldElsewhere: boolean;
 }
 
 /** Subscriptions that each session may have regardless of the node-wide limit. */
@@ -221,12 +225,12 @@ export class SubscribeHandler {
     // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
     const started = this.#deps.pendingStarts.started(session);
     const added = granted.filter(({ before }) => before === undefined);
-    const reservation = retainedOnSubscribe.reserve(session, granted.filter(sendsRetained), {
+    const reservation = retainedOnSubscribe.reserve(session, granted.filter(getsRetained), {
       started,
       hasQueue,
       added,
     });
-    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
+    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted));
     const isTimedOut = started !== undefined && (await started) === 'timedOut';
     if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#rollBack(session, one);
     // A migration stores the changes itself (session-sender.ts).
@@ -270,7 +274,7 @@ export class SubscribeHandler {
   async #beginAll(session: Session, parts: readonly AppliedPart[]): Promise<void> {
     const sending = parts.map(({ granted, reservation }) => {
       this.#begin(session, granted);
-      return this.#deps.retainedOnSubscribe.send(session, granted.filter(sendsRetained), reservation);
+      return this.#deps.retainedOnSubscribe.send(session, granted.filter(getsRetained), reservation);
     });
     await Promise.all(sending);
   }
@@ -340,7 +344,7 @@ export class SubscribeHandler {
       slicing === undefined || topicFilters.length <= PART_FILTERS
         ? [await end(topicFilters)]
         : await this.#inParts(link, topicFilters, slicing, end);
-    const kept = outcomes.every((outcome) => outcome === 'kept');
+    const kept = outcomes.every((isStored) => isStored === true);
     const codes = kept ? reasonCodes : topicFilters.map(() => ReasonCode.unspecifiedError);
     if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
@@ -459,7 +463,7 @@ export class SubscribeHandler {
       const kind = this.#kindOf(session, held);
       if (held.target.kind !== 'replay' && kind !== 'live') announcer.leave(held.target.filter, kind, clock.now());
     }
-    void this.withdrawAll(session, 'elsewhere');
+    void this.withdrawAll(session, { isHeldElsewhere: true });
   }
 
   /** Returns whether acquireExclusive() must be called before subscribe(). */
@@ -535,16 +539,16 @@ export class SubscribeHandler {
     }
     if (this.#exclusive.get(filter) !== session) return;
     this.#beforeEnd(session, [topicFilter], 'takeover');
-    this.#withdraw(session, topicFilter, 'elsewhere');
+    this.#withdraw(session, topicFilter, { isHeldElsewhere: true });
     logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
     await session.writeChanges(logger, 'subscriptions');
   }
 
   /** Removes all subscriptions of an ending session: synchronously if there are few, otherwise in batches. */
-  async withdrawAll(session: Session, continues: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
+  async withdrawAll(session: Session, withdrawal?: Withdrawal): Promise<void> {
     const filters = session.subscriptions.keys();
     await forEachTimeSliced(this.#deps.clock, filters, (topicFilter) =>
-      this.#withdraw(session, topicFilter, continues),
+      this.#withdraw(session, topicFilter, withdrawal),
     );
   }
 
@@ -604,7 +608,7 @@ export class SubscribeHandler {
     if (before !== undefined) this.endSuspension(session, before.record.topicFilter);
     const kept = this.#activate(session, { target, record, replay });
     kept.catch(() => {}); // reported by #keep()
-    return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
+    return { kept, before, record, target, getsRetained: hasRetained };
   }
 
   /** Applies to a subscription that reads the log. A bridge's must start exactly where its previous one ends. */
@@ -774,19 +778,19 @@ export class SubscribeHandler {
    */
   #dropOtherForm(session: Session, { record, target }: ActiveSubscription): void {
     session.drop(record.topicFilter);
-    this.#dropExclusive(session, target, 'nowhere');
+    this.#dropExclusive(session, target);
     this.#deps.retainedReader.stop(session, target.filter);
   }
 
-  #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, continues: 'nowhere' | 'elsewhere'): void {
+  #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, withdrawal?: Withdrawal): void {
     if (kind !== 'exclusive' || this.#exclusive.get(filter) !== session) return;
     this.#exclusive.delete(filter);
-    if (continues === 'elsewhere') this.#deps.exclusive.leave(filter, session);
+    if (withdrawal?.isHeldElsewhere) this.#deps.exclusive.leave(filter, session);
     else void this.#deps.exclusive.release(filter, session);
   }
 
-  /** `elsewhere` means that a peer owns the session, or that another client holds the exclusive filter. */
-  #withdraw(session: Session, topicFilter: string, continues: 'nowhere' | 'elsewhere' = 'nowhere'): boolean {
+  /** Returns whether the session had the subscription. */
+  #withdraw(session: Session, topicFilter: string, withdrawal?: Withdrawal): boolean {
     const held = session.subscriptions.get(topicFilter);
     if (held === undefined) return false;
     session.drop(topicFilter);
@@ -800,7 +804,7 @@ export class SubscribeHandler {
       this.#deps.announcer.release(target.filter, this.#kindOf(session, held));
     } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
     else {
-      this.#dropExclusive(session, target, continues);
+      this.#dropExclusive(session, target, withdrawal);
       if (!this.#deps.pendingStarts.remove(session, target.filter))
         assert(this.#deps.index.remove(target.filter, session), 'an active subscription must be in the index');
       const kind = this.#kindOf(session, held);
@@ -859,17 +863,17 @@ export class SubscribeHandler {
     session: Session,
     what: 'a subscription' | 'the end of a subscription',
     granted: readonly Granted[] = [],
-  ): Promise<'kept' | 'failed'> {
+  ): Promise<boolean> {
     try {
       if (session.lifetime === 'durable') await session.saveSubscriptions();
       await withSubackTimeout(
         this.#deps.clock,
         granted.map(({ kept }) => kept),
       );
-      return 'kept';
+      return true;
     } catch (error) {
       this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
-      return 'failed';
+      return false;
     }
   }
 }
