@@ -12,6 +12,7 @@ import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { Session } from '../../sessions/state/session.js';
 import type { DispatchedOffsets } from '../../storage/log/dispatched-offsets.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
+import { SUBACK_MS_MAX } from './suback-timeout.js';
 
 interface PendingStartsDeps {
   readonly clock: Clock;
@@ -33,8 +34,6 @@ interface Round {
   readonly deadlineMs: number;
 }
 
-/** Long enough to replace an unreachable broker or journal writer. */
-export const SUBACK_MS_MAX = 25_000;
 const RETRY_MS = 1_000;
 /** Retained messages do not wait longer for a log that is unavailable. */
 const DISPATCH = { msMax: 1_000, pollMs: 10 } as const;

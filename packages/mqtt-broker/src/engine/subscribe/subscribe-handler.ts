@@ -44,8 +44,9 @@ import { NO_PACKET } from '../contract/engine-contract.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
 import { inheritGrants, isInherited } from './inherited-grants.js';
-import { type PendingStarts, SUBACK_MS_MAX } from './pending-starts.js';
+import type { PendingStarts } from './pending-starts.js';
 import type { Reservation, RetainedOnSubscribe } from './retained-on-subscribe.js';
+import { SUBACK_MS_MAX, withSubackTimeout } from './suback-timeout.js';
 
 /** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
@@ -954,16 +955,4 @@ function sendUnsuback(
 ): void {
   const unsuback = encodeUnsuback({ packetId, reasonCodes }, profile);
   if (unsuback) port.writeBuffer.write(unsuback);
-}
-
-/** Waits for the steps that a SUBACK depends on. Rejects if a step fails, or on timeout. */
-function withSubackTimeout(clock: Clock, steps: readonly Promise<void>[]): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.setTimer(SUBACK_MS_MAX, () =>
-      reject(new Error(`storage or another broker has not confirmed it within ${SUBACK_MS_MAX / 1000} s`)),
-    );
-    Promise.all(steps)
-      .then(resolve, reject)
-      .finally(() => timer.cancel());
-  });
 }
