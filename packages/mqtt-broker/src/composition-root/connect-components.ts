@@ -28,7 +28,7 @@ export function createConnectComponents(
   const { sessionLogManager, lowWatermarks, dispatched, cursors, registry, stats, replays, pendingRetained } = deps;
   const { retainedOnSubscribe, publishPath, delayed, duplicatePublish, hasAbandonedAppend, catchUp } = deps;
   const { scanBacklog, checkpoints, sessionLog, qos2Tracker, unreleased, subscriptions, pendingWrites, routing } = deps;
-  const { recheck, wills, lifecycle, factory, pendingStarts } = deps;
+  const { recheck, wills, lifecycle, factory, pendingStarts, subscribeHandler } = deps;
 
   // Limits waits for the metadata.
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
@@ -110,7 +110,7 @@ export function createConnectComponents(
     publishPath,
     duplicatePublish,
     delayed,
-    subscriptions,
+    subscribeHandler,
     pendingStarts,
     recheck,
     unreleased,

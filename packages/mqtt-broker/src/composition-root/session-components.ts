@@ -12,12 +12,15 @@ import { SessionRewinder } from '../engine/session-lifecycle/session-rewinder.js
 import { SessionRouting } from '../engine/session-lifecycle/session-routing.js';
 import { startOffsetsFor } from '../engine/session-lifecycle/subscription-start-offsets.js';
 import { UnreleasedPackets } from '../engine/session-lifecycle/unreleased-packets.js';
+import { ActiveSubscriptions } from '../engine/subscribe/active-subscriptions.js';
 import { hasExclusive } from '../engine/subscribe/exclusive-prefix.js';
 import { SubscribeHandler } from '../engine/subscribe/subscribe-handler.js';
 import { SubscriptionRecheck } from '../engine/subscribe/subscription-recheck.js';
+import type { SubscriptionRequest } from '../protocol/packets.js';
 import { WillPublisher } from '../publishing/will/will-publisher.js';
 import { DELAYED_SHARD } from '../sessions/delivery/delivery-interfaces.js';
 import { Qos2SessionLog } from '../sessions/state/qos2-session-log.js';
+import type { Session } from '../sessions/state/session.js';
 import { StaleRecordCleanup } from '../sessions/state/stale-record-cleanup.js';
 import { RemoteWorkers } from '../share-groups/queues/remote-workers.js';
 import type { DeliveryComponents } from './delivery-components.js';
@@ -31,7 +34,8 @@ export interface SessionComponents {
   readonly qos2Tracker: Qos2SessionTracker;
   readonly unreleased: UnreleasedPackets;
   readonly exclusive: ExclusiveSubscriptionLocks;
-  readonly subscriptions: SubscribeHandler;
+  readonly subscriptions: ActiveSubscriptions;
+  readonly subscribeHandler: SubscribeHandler;
   readonly recordCleanup: StaleRecordCleanup;
   readonly pendingWrites: PendingWrites;
   readonly routing: SessionRouting;
@@ -85,23 +89,22 @@ export function createSessionComponents(
     cluster,
     isStored: async (clientId, filter) => hasExclusive(await sessionStore.readWithSubscriptions(clientId), filter),
   });
-  // Handles SUBSCRIBE and UNSUBSCRIBE.
-  const subscriptions: SubscribeHandler = new SubscribeHandler({
+  // The offsets at which new subscriptions start.
+  const sinceFor = (session: Session, requests: readonly SubscriptionRequest[]) =>
+    startOffsetsFor(session, requests, { shards, cursors, dispatched });
+  // The subscriptions of all sessions.
+  const subscriptions = new ActiveSubscriptions({
     options,
     clock,
     logger,
     limitReporter,
     index,
-    retained,
     retainedReader,
-    retainedOnSubscribe,
     knownEnds: () => dispatched.knownEnds(),
     pendingStarts: deps.pendingStarts,
     orders: deps.orders,
-    sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
+    sinceFor,
     groupCoordinator,
-    queues,
-    remoteWorkers: new RemoteWorkers({ sharePolicies: deps.sharePolicies, inboxes, options }),
     replays,
     announcer: cluster.announcer,
     changedSubscriptions,
@@ -109,6 +112,23 @@ export function createSessionComponents(
     onInvalid: (session, subscription, why) => deletions.onInvalidSubscription(session, subscription, why),
     onRestarted: (replay) => deletions.onReplayRestarted(replay),
     onEnding: (session, ended, cause) => deletions.beforeSubscriptionsEnd(session, ended, cause),
+  });
+  // Handles SUBSCRIBE and UNSUBSCRIBE.
+  const subscribeHandler = new SubscribeHandler({
+    options,
+    clock,
+    logger,
+    limitReporter,
+    subscriptions,
+    retained,
+    retainedOnSubscribe,
+    pendingStarts: deps.pendingStarts,
+    sinceFor,
+    queues,
+    remoteWorkers: new RemoteWorkers({ sharePolicies: deps.sharePolicies, inboxes, options }),
+    replays,
+    changedSubscriptions,
+    exclusive,
     whyNotMember: (port, topicFilter) => permissions.acl?.whyNotMember(port, topicFilter),
     onGranting: (port) => recheck.granting(port), // created below
   });
@@ -255,6 +275,7 @@ export function createSessionComponents(
     unreleased,
     exclusive,
     subscriptions,
+    subscribeHandler,
     recordCleanup,
     pendingWrites,
     routing,

@@ -14,7 +14,7 @@ import { STANDALONE_EPOCH } from '../../sessions/state/session-record.js';
 import type { StoredSession } from '../../sessions/state/session-store.js';
 import type { GroupCoordinator } from '../../share-groups/coordinator/group-coordinator.js';
 import { raisedTo } from '../../storage/log/compact-offsets.js';
-import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import type { ActiveSubscriptions } from '../subscribe/active-subscriptions.js';
 import type { IndexCheckpoints, LoadedCheckpoint } from './index-checkpoints.js';
 import type { SessionFactory } from './session-factory.js';
 import type { SessionLifecycle } from './session-lifecycle.js';
@@ -48,7 +48,7 @@ interface SessionRecoveryDeps {
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
-  readonly subscriptions: SubscribeHandler;
+  readonly subscriptions: ActiveSubscriptions;
   readonly groupCoordinator: GroupCoordinator;
   readonly checkpoints: IndexCheckpoints;
   readonly cursors: CursorCommitter;

@@ -15,13 +15,13 @@ import type { SessionIndex } from '../../sessions/state/subscription-index-types
 import type { GroupCoordinator } from '../../share-groups/coordinator/group-coordinator.js';
 import type { ShareDispatcher } from '../../share-groups/dispatch/share-dispatcher.js';
 import type { MemberInboxes } from '../../share-groups/members/member-inboxes.js';
+import type { ActiveSubscriptions } from '../subscribe/active-subscriptions.js';
 import type { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
-import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import type { PendingWrites } from './migration/pending-writes.js';
 
 interface SessionRoutingDeps {
   readonly index: SessionIndex;
-  readonly subscriptions: SubscribeHandler;
+  readonly subscriptions: ActiveSubscriptions;
   readonly changedSubscriptions: ChangedSubscriptions;
   readonly groupCoordinator: GroupCoordinator;
   readonly shareDispatcher: ShareDispatcher;

@@ -35,7 +35,7 @@ import type { SessionPort } from '../../sessions/delivery/session-connection-int
 import { TopicTrie } from '../../sessions/routing/topic-trie.js';
 import { OPERATIONS_MAX } from '../../sessions/state/meta-write-batcher.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
-import type { SubscribeHandler } from './subscribe-handler.js';
+import type { ActiveSubscriptions } from './active-subscriptions.js';
 
 const WITHDRAWN = 'its subscription has ended because its permission was revoked';
 const SUSPENDED = 'its subscription gets no messages while the access rules deny it';
@@ -66,7 +66,7 @@ interface SubscriptionRecheckDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly permissions: CurrentPermissions;
-  readonly subscriptions: Pick<SubscribeHandler, 'revoke' | 'suspendedOf' | 'endSuspension'>;
+  readonly subscriptions: Pick<ActiveSubscriptions, 'revoke' | 'suspendedOf' | 'endSuspension'>;
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
   readonly orders: Pick<SessionOrders, 'of'>;
   readonly sessions: () => Iterable<Session>;
@@ -411,7 +411,7 @@ export class SubscriptionRecheck {
     if (ended.length + suspended.length > 0) this.#revoke(session, port, { ended, suspended });
   }
 
-  #revoke(session: Session, port: SessionPort, revoked: Parameters<SubscribeHandler['revoke']>[1]): void {
+  #revoke(session: Session, port: SessionPort, revoked: Parameters<ActiveSubscriptions['revoke']>[1]): void {
     const { subscriptions, events } = this.#deps;
     const { ended, suspended } = revoked;
     subscriptions.revoke(session, revoked);

@@ -25,7 +25,7 @@ import { isFenced } from '../../../sessions/state/session-record-writer.js';
 import type { StoredSession } from '../../../sessions/state/session-store.js';
 import { raisedTo } from '../../../storage/log/compact-offsets.js';
 import type { DispatchedOffsets } from '../../../storage/log/dispatched-offsets.js';
-import type { SubscribeHandler } from '../../subscribe/subscribe-handler.js';
+import type { ActiveSubscriptions } from '../../subscribe/active-subscriptions.js';
 import type { IndexCheckpoints, LoadedCheckpoint } from '../index-checkpoints.js';
 import type { MetadataWriteTimeout } from '../metadata-write-timeout.js';
 import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
@@ -38,7 +38,7 @@ export interface SessionReceiverDeps {
   readonly clock: Clock;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
-  readonly subscriptions: SubscribeHandler;
+  readonly subscriptions: ActiveSubscriptions;
   readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
   readonly replays: Pick<ReplaySubscriptions, 'pinned' | 'allOf'>;
   readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'restored'>;
