@@ -15,6 +15,7 @@ import { UnreleasedPackets } from '../engine/session-lifecycle/unreleased-packet
 import { ActiveSubscriptions } from '../engine/subscribe/active-subscriptions.js';
 import { hasExclusive } from '../engine/subscribe/exclusive-prefix.js';
 import { SubscribeHandler } from '../engine/subscribe/subscribe-handler.js';
+import { SubscriptionGranter } from '../engine/subscribe/subscription-granter.js';
 import { SubscriptionRecheck } from '../engine/subscribe/subscription-recheck.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { WillPublisher } from '../publishing/will/will-publisher.js';
@@ -113,23 +114,32 @@ export function createSessionComponents(
     onRestarted: (replay) => deletions.onReplayRestarted(replay),
     onEnding: (session, ended, cause) => deletions.beforeSubscriptionsEnd(session, ended, cause),
   });
+  const remoteWorkers = new RemoteWorkers({ sharePolicies: deps.sharePolicies, inboxes, options });
+  // Grants or refuses one filter.
+  const granter = new SubscriptionGranter({
+    options,
+    limitReporter,
+    subscriptions,
+    retained,
+    queues,
+    remoteWorkers,
+    replays,
+    changedSubscriptions,
+    whyNotMember: (port, topicFilter) => permissions.acl?.whyNotMember(port, topicFilter),
+  });
   // Handles SUBSCRIBE and UNSUBSCRIBE.
   const subscribeHandler = new SubscribeHandler({
     options,
     clock,
     logger,
-    limitReporter,
+    granter,
     subscriptions,
+    pendingStarts: deps.pendingStarts,
     retained,
     retainedOnSubscribe,
-    pendingStarts: deps.pendingStarts,
-    sinceFor,
-    queues,
-    remoteWorkers: new RemoteWorkers({ sharePolicies: deps.sharePolicies, inboxes, options }),
-    replays,
-    changedSubscriptions,
+    remoteWorkers,
     exclusive,
-    whyNotMember: (port, topicFilter) => permissions.acl?.whyNotMember(port, topicFilter),
+    sinceFor,
     onGranting: (port) => recheck.granting(port), // created below
   });
   // Retries the deletion of an ended session's record.

@@ -11,34 +11,23 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
-import { clientKind } from '../../access/client-kinds.js';
-import type { ChangedSubscriptions } from '../../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../../cluster/exclusive-subscription-locks.js';
-import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import { encodeSuback, encodeUnsuback } from '../../protocol/encode.js';
 import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../../protocol/packets.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
-import { reasonText } from '../../protocol/reason-text.js';
-import type { SubscriptionTarget } from '../../protocol/topic-filter.js';
 import type { RetainedStore } from '../../publishing/retained/retained-store.js';
-import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
-import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
 import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';
-import type { ActiveSubscription, LinkToClient, Session } from '../../sessions/state/session.js';
-import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
-import type { DeclaredQueues } from '../../share-groups/queues/declared-queues.js';
+import type { LinkToClient, Session } from '../../sessions/state/session.js';
 import type { RemoteWorkers } from '../../share-groups/queues/remote-workers.js';
 import { NO_PACKET } from '../contract/engine-contract.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 import { type ActiveSubscriptions, parseFilter } from './active-subscriptions.js';
-import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
-import { isInherited } from './inherited-grants.js';
+import { isExclusive } from './exclusive-prefix.js';
 import type { PendingStarts } from './pending-starts.js';
 import type { Reservation, RetainedOnSubscribe } from './retained-on-subscribe.js';
 import { withSubackTimeout } from './suback-timeout.js';
+import type { Grant, IdentifiedRequest, SubscriptionGranter } from './subscription-granter.js';
 
-/** Limit on the downgrades remembered per subscription. */
-const EARLIER_MAX = 8;
 /** The filters of a packet that take effect together, in about ten milliseconds. */
 const PART_FILTERS = 512;
 /** How long the next part waits for the peers to read the previous one. */
@@ -48,38 +37,21 @@ export interface SubscribeHandlerDeps {
   readonly options: ResolvedEngineOptions;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly limitReporter: LimitViolationReporter;
+  readonly granter: SubscriptionGranter;
   readonly subscriptions: ActiveSubscriptions;
-  readonly retained: RetainedStore;
+  readonly pendingStarts: Pick<PendingStarts, 'started'>;
+  readonly retained: Pick<RetainedStore, 'beginCatchUp'>;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
+  readonly remoteWorkers: Pick<RemoteWorkers, 'subackProperties'>;
+  /** The cluster-wide ownership of exclusive filters. */
+  readonly exclusive: Pick<ExclusiveSubscriptionLocks, 'acquire' | 'settled'>;
   /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
   readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
-  readonly pendingStarts: PendingStarts;
-  readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
-  readonly remoteWorkers: RemoteWorkers;
-  readonly replays: ReplaySubscriptions;
-  readonly changedSubscriptions: ChangedSubscriptions;
-  /** The cluster-wide ownership of exclusive filters. */
-  readonly exclusive: ExclusiveSubscriptionLocks;
-  /** Returns why the client may not join a share group. Unlike the access rules, that is disclosed to it. */
-  readonly whyNotMember: (port: SessionPort, topicFilter: string) => string | undefined;
+  /** Called before new subscriptions are added. */
   readonly onGranting: (port: SessionPort) => void;
 }
 
-interface Refused {
-  readonly reasonCode: ReasonCode;
-  /** A human-readable reason. */
-  readonly why: string;
-}
-
-interface Granted extends ActiveSubscription {
-  readonly kept: Promise<void>;
-  /** The client's previous subscription to this filter. */
-  readonly before: ActiveSubscription | undefined;
-  readonly getsRetained: boolean;
-}
-
-const getsRetained = (granted: Granted): boolean => granted.getsRetained;
+const getsRetained = (grant: Grant): boolean => grant.getsRetained;
 
 /** The result for consecutive filters of a SUBSCRIBE. */
 interface AppliedPart {
@@ -87,7 +59,7 @@ interface AppliedPart {
   readonly codes: readonly ReasonCode[];
   readonly reasonString?: string | undefined;
   /** Empty unless they were kept. */
-  readonly granted: readonly Granted[];
+  readonly granted: readonly Grant[];
   readonly reservation?: Reservation;
 }
 
@@ -100,16 +72,6 @@ export interface Slicing {
 export interface SubscribeSlicing extends Slicing {
   /** Authorizes the filter at this index again, if permissions have changed. */
   refusalOf(index: number): ReasonCode | undefined;
-}
-
-/** The inputs to a subscription record that do not come from the client. */
-interface RecordInputs {
-  readonly target: SubscriptionTarget;
-  /** The requested QoS, or that of a declared queue. */
-  readonly asked: QoS;
-  readonly known: SubscriptionRecord | undefined;
-  readonly ends: ReadonlyMap<number, number>;
-  readonly hasRetained: boolean;
 }
 
 /** Handles SUBSCRIBE and UNSUBSCRIBE for all sessions of one broker. */
@@ -170,7 +132,7 @@ export class SubscribeHandler {
     this.#deps.onGranting(link.port);
     const { retainedOnSubscribe } = this.#deps;
     const hasQueue = session.lifetime === 'durable' && session.subscriptionCount > 0;
-    const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
+    const { codes, granted, confirmations, reasonString } = this.#grantAll(session, packet, refusals);
     // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
     const started = this.#deps.pendingStarts.started(session);
     const added = granted.filter(({ before }) => before === undefined);
@@ -179,7 +141,7 @@ export class SubscribeHandler {
       hasQueue,
       added,
     });
-    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted));
+    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', confirmations));
     const isTimedOut = started !== undefined && (await started) === 'timedOut';
     if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#deps.subscriptions.rollBack(session, one);
     // A migration stores the changes itself (session-sender.ts).
@@ -233,33 +195,38 @@ export class SubscribeHandler {
     session: Session,
     { packetId, subscriptions, properties }: SubscribePacket,
     refusals: readonly (ReasonCode | undefined)[] | undefined,
-  ): { readonly codes: readonly ReasonCode[]; readonly granted: Granted[]; readonly reasonString: string | undefined } {
+  ): {
+    readonly codes: readonly ReasonCode[];
+    readonly granted: Grant[];
+    readonly confirmations: Promise<void>[];
+    readonly reasonString: string | undefined;
+  } {
     const codes: ReasonCode[] = [];
-    const granted: Granted[] = [];
+    const granted: Grant[] = [];
+    const confirmations: Promise<void>[] = [];
     const since = this.#deps.sinceFor(session, subscriptions);
     let reasonString: string | undefined;
     const identifier = properties?.subscriptionIdentifiers?.[0];
     for (const [i, asked] of subscriptions.entries()) {
-      const request = packetId === NO_PACKET ? besideOwn(asked, session) : { identifier, hasSuback: true, ...asked };
+      const request = packetId === NO_PACKET ? besideOwn(asked, session) : { identifier, ...asked };
       const refusal = refusals?.[i];
       const outcome =
-        refusal === undefined ? this.#grant(session, request, since) : this.#explain(refusal, session, asked);
+        refusal === undefined
+          ? this.#deps.granter.decide(session, request, since)
+          : this.#deps.granter.explain(refusal, session, asked);
       if ('why' in outcome) {
         codes.push(outcome.reasonCode);
         reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${outcome.why}`;
       } else {
+        const confirmed = this.#deps.subscriptions.add(session, outcome, { mayWait: packetId !== NO_PACKET });
+        confirmed.catch(() => {}); // reported by #persist()
+        confirmations.push(confirmed);
         granted.push(outcome);
         codes.push(outcome.record.qos);
       }
     }
     assert(codes.length === subscriptions.length, 'each filter needs a reason code [MQTT-3.8.4-6]');
-    return { codes, granted, reasonString };
-  }
-
-  #explain(reasonCode: ReasonCode, { link }: Session, { topicFilter, reasonString }: SubscriptionRequest): Refused {
-    const isDenied = reasonCode === ReasonCode.notAuthorized;
-    const why = reasonString ?? (link && isDenied && this.#deps.whyNotMember(link.port, topicFilter));
-    return why ? { reasonCode, why } : refused(reasonCode);
+    return { codes, granted, confirmations, reasonString };
   }
 
   /** Without `slicing`, all subscriptions have ended when this returns. */
@@ -344,110 +311,8 @@ export class SubscribeHandler {
     return target.kind === 'exclusive' ? target.filter : undefined;
   }
 
-  /** Activates one subscription, unless it is rejected. */
-  #grant(session: Session, request: IdentifiedRequest, ends: ReadonlyMap<number, number>): Granted | Refused {
-    const { topicFilter, retainHandling } = request;
-    const target = parseFilter(topicFilter, this.#deps.options);
-    if (target.kind === 'invalid') {
-      if (target.limit === 'reached')
-        this.#deps.limitReporter.report('topic', { clientId: session.clientId, why: target.why });
-      return target;
-    }
-    const before = subscriptionInEitherForm(session, topicFilter, target);
-    const refusal = this.#refusalOf(session, target, before) ?? this.#deps.remoteWorkers.admit(session, target);
-    if (refusal !== undefined) return refusal;
-    const qos =
-      target.kind === 'shared' ? this.#deps.queues.grantedQoS(target, session.clientId, request.qos) : request.qos;
-    if (typeof qos === 'string') return { reasonCode: ReasonCode.implementationSpecificError, why: qos };
-    const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
-    const record = this.#recordOf(session, request, { target, asked: qos, known: before?.record, ends, hasRetained });
-    const kept = this.#deps.subscriptions.add(
-      session,
-      { target, record, before },
-      { mayWait: request.hasSuback === true },
-    );
-    kept.catch(() => {}); // reported by #keep()
-    return { kept, before, record, target, getsRetained: hasRetained };
-  }
-
   #isLocalShare({ topicFilter, noLocal }: SubscriptionRequest): boolean {
     return noLocal && parseFilter(topicFilter, this.#deps.options).kind === 'shared';
-  }
-
-  #refusalOf(session: Session, target: SubscriptionTarget, before?: ActiveSubscription): Refused | undefined {
-    const why =
-      target.kind === 'replay' && before === undefined ? this.#deps.replays.whyInvalid(session, target) : undefined;
-    if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
-    if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
-      return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
-    if (before === undefined && this.#deps.subscriptions.isFull(session)) return refused(ReasonCode.quotaExceeded);
-    const { clientId, lifetime, subscriptionCount, link } = session;
-    const isNew = before === undefined && subscriptionCount >= (link?.replacedSubscriptions ?? 0);
-    const kind = lifetime === 'durable' ? 'persistent subscription' : 'clean subscription';
-    if (
-      this.#deps.limitReporter.lacksMemory(isNew ? kind : 'replacement subscription', clientKind(clientId).name, {
-        clientId,
-      })
-    )
-      return { reasonCode: ReasonCode.quotaExceeded, why: 'the server is low on memory' };
-    if (target.kind === 'exclusive' && this.#deps.subscriptions.isHeldByAnother(target.filter, session))
-      return { reasonCode: ReasonCode.quotaExceeded, why: 'another client holds it exclusively' };
-    return undefined;
-  }
-
-  /** Shared subscriptions get no retained messages (MQTT5 §4.8.2), and a replay reads them from its stream. */
-  #getsRetained(
-    { kind }: SubscriptionTarget,
-    { retainHandling, isNew }: Pick<SubscriptionRequest, 'retainHandling'> & { readonly isNew: boolean },
-  ): boolean {
-    const isWanted = retainHandling === 0 || (retainHandling === 1 && isNew);
-    return isWanted && kind !== 'shared' && kind !== 'replay';
-  }
-
-  /**
-   * Builds the subscription record. `known` is the previous subscription to this filter, and `ends` are the start
-   * offsets of a new one.
-   */
-  #recordOf(
-    session: Session,
-    { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, requestedFilter }: IdentifiedRequest,
-    { target, asked, known, ends, hasRetained }: RecordInputs,
-  ): SubscriptionRecord {
-    const { options, retained: store, replays } = this.#deps;
-    const isPinned = target.kind === 'replay' && clientKind(session.clientId).pinsReplays;
-    const isPlain = target.kind !== 'shared' && target.kind !== 'replay';
-    const qos = lowerQoS(asked, options.maximumQoS);
-    // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.
-    const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
-    const isPending = hasRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
-    // List every field, because an object created by spreading takes 50% more memory.
-    return {
-      number: known === undefined ? session.freeNumber() : known.number,
-      topicFilter,
-      qos,
-      noLocal,
-      retainAsPublished,
-      retainHandling,
-      identifier,
-      since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
-      earlier: isPlain ? earlierOf(session, known, qos, replays.endsBefore(session, target.filter, ends)) : undefined,
-      retained: isPending ? 'owed' : known?.retained,
-      shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
-      requestedFilter,
-    };
-  }
-
-  /**
-   * For a subscription that is upgraded from QoS 0, returns the offsets from which it reads the messages that peers
-   * have stored. Returns undefined for a new subscription, or for one that does not read the log.
-   */
-  #sinceRaised(
-    session: Session,
-    { kind, filter }: SubscriptionTarget,
-    known: SubscriptionRecord | undefined,
-  ): SubscriptionRecord['since'] | undefined {
-    if (known === undefined || kind === 'shared' || session.lifetime === 'transient') return undefined;
-    return this.#deps.changedSubscriptions.sinceRaised(session, known, filter);
   }
 
   /** Logs rejected automatic subscriptions, because the client receives no SUBACK for them. */
@@ -462,30 +327,17 @@ export class SubscribeHandler {
   async #persist(
     session: Session,
     what: 'a subscription' | 'the end of a subscription',
-    granted: readonly Granted[] = [],
+    confirmations: readonly Promise<void>[] = [],
   ): Promise<boolean> {
     try {
       if (session.lifetime === 'durable') await session.saveSubscriptions();
-      await withSubackTimeout(
-        this.#deps.clock,
-        granted.map(({ kept }) => kept),
-      );
+      await withSubackTimeout(this.#deps.clock, confirmations);
       return true;
     } catch (error) {
       this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
       return false;
     }
   }
-}
-
-function refused(reasonCode: ReasonCode): Refused {
-  return { reasonCode, why: reasonText(reasonCode) ?? 'refused' };
-}
-
-interface IdentifiedRequest extends SubscriptionRequest {
-  readonly identifier: number | undefined;
-  /** Without a SUBACK, nobody could wait for a later start. */
-  readonly hasSuback?: boolean;
 }
 
 /**
@@ -502,30 +354,6 @@ function besideOwn(request: SubscriptionRequest, { subscriptions }: Session): Id
     retainAsPublished: request.retainAsPublished || own.retainAsPublished,
     identifier: own.identifier,
   };
-}
-
-/**
- * Returns the earlier grants of a subscription. Queued messages keep their QoS when the client downgrades to QoS 0.
- * [MQTT-3.8.4-4] `ends` are the log end offsets. They also cover messages from peers that this broker has not
- * dispatched yet.
- */
-function earlierOf(
-  { durable }: Session,
-  known: SubscriptionRecord | undefined,
-  qos: QoS,
-  ends: ReadonlyMap<number, number>,
-): SubscriptionRecord['earlier'] {
-  const isLowered = known !== undefined && known.qos > 0 && qos === 0;
-  if (durable === undefined || (!isLowered && known?.earlier === undefined)) return undefined;
-  const until = durable.waitingBelow(ends);
-  if (until.size === 0) return undefined;
-  const all = known?.earlier ?? [];
-  if (!isLowered) return all;
-  const earlier = all.filter((grant) => !isInherited(grant));
-  // At the limit, the last remembered grant is extended to the current log end. It then also covers a period in which
-  // the subscription had QoS 0. Messages from that period may be delivered twice, but none is lost.
-  const since = earlier.length < EARLIER_MAX ? known.since : at(earlier, EARLIER_MAX - 1).since;
-  return [...all.filter(isInherited), ...earlier.slice(0, EARLIER_MAX - 1), { qos: known.qos, since, until }];
 }
 
 /** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a rejected filter (§3.8). */
