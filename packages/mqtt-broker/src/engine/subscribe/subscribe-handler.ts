@@ -1,8 +1,20 @@
-// Handles SUBSCRIBE and UNSUBSCRIBE: validates, grants and persists subscriptions.
+// Handles the packets SUBSCRIBE and UNSUBSCRIBE. The subscriptions themselves are in active-subscriptions.ts.
 //
-// A persistent session's subscription is stored before SUBACK is sent. It takes effect before the client's next
-// PUBLISH, so that a client that publishes right after its SUBSCRIBE receives its own message and any response. Retained
-// messages follow SUBACK and reflect everything published before the subscription took effect.
+// A SUBSCRIBE takes these steps:
+//   1. Add. Each filter is granted or refused (subscription-granter.ts). A granted one is active at once, or pending
+//      until storage has named the log ends. The client's next PUBLISH waits for a pending one, so a client that
+//      publishes right after its SUBSCRIBE receives its own message and any response.
+//   2. Store. A persistent session's subscriptions are written to the metadata. For any session, the peers confirm the
+//      filters, and share groups and replays store their cursors. The step ends when no subscription is pending.
+//   3. Roll back, if step 2 has failed or timed out. The session gets its previous subscriptions back.
+//   4. Acknowledge. SUBACK has a failure code for each filter that was refused or rolled back. If a pending
+//      subscription has timed out, the connection is closed instead.
+//   5. Deliver what must follow SUBACK: replays, the backlog of share groups, and the retained messages, which reflect
+//      everything published before the subscription became active.
+//
+// A large packet takes steps 1 to 3 in parts, each of which succeeds or fails by itself, and gets one SUBACK.
+//
+// An UNSUBSCRIBE removes the subscriptions, stores that, and then sends UNSUBACK. It is not rolled back.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -51,15 +63,23 @@ export interface SubscribeHandlerDeps {
   readonly onGranting: (port: SessionPort) => void;
 }
 
-const getsRetained = (grant: Grant): boolean => grant.getsRetained;
+/** For each filter, the code with which the access rules or a hook have refused it. */
+type Refusals = readonly (ReasonCode | undefined)[];
 
-/** The result for consecutive filters of a SUBSCRIBE. */
-interface AppliedPart {
-  readonly outcome: 'kept' | 'failed' | 'timedOut';
+/** The filters of a part after step 1. */
+interface AddedPart {
+  /** One per filter, in order. */
   readonly codes: readonly ReasonCode[];
-  readonly reasonString?: string | undefined;
-  /** Empty unless they were kept. */
+  /** Explains the first refusal. */
+  readonly reasonString: string | undefined;
   readonly granted: readonly Grant[];
+  /** One per grant. See ActiveSubscriptions.add(). */
+  readonly confirmations: readonly Promise<void>[];
+}
+
+/** The filters of a part after step 3. Unless it is `stored`, it has only failure codes and no grants. */
+interface AppliedPart extends Omit<AddedPart, 'confirmations'> {
+  readonly outcome: 'stored' | 'failed' | 'timedOut';
   readonly reservation?: Reservation;
 }
 
@@ -82,11 +102,13 @@ export class SubscribeHandler {
     this.#deps = deps;
   }
 
-  /** Without `slicing`, all subscriptions are activated before this returns. */
+  // SUBSCRIBE.
+
+  /** Without `slicing`, all subscriptions are added before this returns. */
   async subscribe(
     link: LinkToClient,
     packet: SubscribePacket,
-    refusals: readonly (ReasonCode | undefined)[] | undefined,
+    refusals: Refusals | undefined,
     slicing?: SubscribeSlicing,
   ): Promise<void> {
     const { session } = link;
@@ -102,57 +124,225 @@ export class SubscribeHandler {
             const current = subscriptions.map((_, i) => refusals?.[start + i] ?? slicing.refusalOf(start + i));
             return this.#apply(link, { ...packet, subscriptions }, current);
           });
+    // A part that was skipped or has timed out means that the connection has ended.
     const parts = applied.filter((part): part is AppliedPart => part !== undefined && part.outcome !== 'timedOut');
-    if (parts.length < applied.length) return await this.#beginAll(session, parts); // the connection has ended
-    const kept = parts.every(({ outcome }) => outcome === 'kept');
-    const reasonCodes = parts.flatMap(({ codes }) => codes);
-    const reasonString = parts.find((part) => part.reasonString !== undefined)?.reasonString;
-    if (packet.packetId === NO_PACKET) {
-      if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
-    } else if (link.port.version === 3) {
-      if (kept) sendMqtt31Suback(link, packet, reasonCodes);
-      else link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // MQTT 3.1 has no failure code
-    } else {
-      const properties =
-        reasonString === undefined ? this.#deps.remoteWorkers.subackProperties(link.port) : { reasonString };
-      const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
-      if (suback) link.port.writeBuffer.write(suback);
-    }
-    link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
-    await this.#beginAll(session, parts);
+    if (parts.length === applied.length) this.#acknowledge(link, packet, parts);
+    await this.#deliver(session, parts);
   }
 
-  /** Activates and stores subscriptions, or rolls them back. */
-  async #apply(
-    link: LinkToClient,
-    packet: SubscribePacket,
-    refusals: readonly (ReasonCode | undefined)[] | undefined,
-  ): Promise<AppliedPart> {
+  #isLocalShare({ topicFilter, noLocal }: SubscriptionRequest): boolean {
+    return noLocal && parseFilter(topicFilter, this.#deps.options).kind === 'shared';
+  }
+
+  /** Steps 1 to 3, for a packet or one part of it. */
+  async #apply(link: LinkToClient, packet: SubscribePacket, refusals: Refusals | undefined): Promise<AppliedPart> {
+    const { subscriptions, pendingStarts, retainedOnSubscribe } = this.#deps;
     const { session } = link;
+
+    // 1. Add.
     this.#deps.onGranting(link.port);
-    const { retainedOnSubscribe } = this.#deps;
     const hasQueue = session.lifetime === 'durable' && session.subscriptionCount > 0;
-    const { codes, granted, confirmations, reasonString } = this.#grantAll(session, packet, refusals);
-    // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
-    const started = this.#deps.pendingStarts.started(session);
+    const { codes, reasonString, granted, confirmations } = this.#add(session, packet, refusals);
+    const started = pendingStarts.started(session); // undefined if no subscription is pending
+    // The barrier for retained messages follows the new filters on each peer connection, so it need not wait for step 2.
     const added = granted.filter(({ before }) => before === undefined);
-    const reservation = retainedOnSubscribe.reserve(session, granted.filter(getsRetained), {
-      started,
-      hasQueue,
-      added,
-    });
-    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', confirmations));
+    const reservation = retainedOnSubscribe.reserve(session, withRetained(granted), { started, hasQueue, added });
+
+    // 2. Store.
+    const isStored = granted.length === 0 || (await this.#store(session, 'a subscription', confirmations));
     const isTimedOut = started !== undefined && (await started) === 'timedOut';
-    if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#deps.subscriptions.rollBack(session, one);
-    // A migration stores the changes itself (session-sender.ts).
-    const isOwner = session.phase === 'connected' || session.phase === 'offline';
-    if (started !== undefined && (kept || isTimedOut) && isOwner)
-      void session.writeChanges(this.#deps.logger, 'subscriptions');
-    if (kept && !isTimedOut) return { outcome: 'kept', codes, reasonString, granted, reservation };
-    void retainedOnSubscribe.send(session, [], reservation);
-    const failures = codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
+    if (isStored && !isTimedOut) {
+      if (started !== undefined) this.#storeInBackground(session); // the start offsets may have moved
+      return { outcome: 'stored', codes, reasonString, granted, reservation };
+    }
+
+    // 3. Roll back.
+    for (const grant of [...granted].reverse()) await subscriptions.rollBack(session, grant);
+    if (isTimedOut) this.#storeInBackground(session); // step 2 may have stored what is now rolled back
+    void retainedOnSubscribe.send(session, [], reservation); // ends the reservation
+    const failures = codes.map((code) => (isFailure(code) ? code : ReasonCode.unspecifiedError));
     return { outcome: isTimedOut ? 'timedOut' : 'failed', codes: failures, reasonString, granted: [] };
   }
+
+  /** Step 1: adds a subscription for each filter that is granted. */
+  #add(session: Session, packet: SubscribePacket, refusals: Refusals | undefined): AddedPart {
+    const { granter, subscriptions, sinceFor } = this.#deps;
+    const isAutomatic = packet.packetId === NO_PACKET;
+    const identifier = packet.properties?.subscriptionIdentifiers?.[0];
+    const since = sinceFor(session, packet.subscriptions);
+    const codes: ReasonCode[] = [];
+    const granted: Grant[] = [];
+    const confirmations: Promise<void>[] = [];
+    let reasonString: string | undefined;
+    for (const [i, asked] of packet.subscriptions.entries()) {
+      const request = isAutomatic ? besideOwn(asked, session) : { identifier, ...asked };
+      const refusal = refusals?.[i];
+      const decision =
+        refusal === undefined ? granter.decide(session, request, since) : granter.explain(refusal, session, asked);
+      if ('why' in decision) {
+        codes.push(decision.reasonCode);
+        reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${decision.why}`;
+        continue;
+      }
+      // Without a SUBACK, nobody could wait for a pending subscription.
+      const confirmation = subscriptions.add(session, decision, { mayWait: !isAutomatic });
+      confirmation.catch(() => {}); // reported by #store()
+      codes.push(decision.record.qos);
+      granted.push(decision);
+      confirmations.push(confirmation);
+    }
+    assert(codes.length === packet.subscriptions.length, 'each filter needs a reason code [MQTT-3.8.4-6]');
+    return { codes, reasonString, granted, confirmations };
+  }
+
+  /** Step 2: returns whether the changes are stored and confirmed. Logs a failure. */
+  async #store(
+    session: Session,
+    what: 'a subscription' | 'the end of a subscription',
+    confirmations: readonly Promise<void>[] = [],
+  ): Promise<boolean> {
+    try {
+      if (session.lifetime === 'durable') await session.saveSubscriptions();
+      await withSubackTimeout(this.#deps.clock, confirmations);
+      return true;
+    } catch (error) {
+      this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
+      return false;
+    }
+  }
+
+  /** No packet waits for this write. A migration stores the changes itself (session-sender.ts). */
+  #storeInBackground(session: Session): void {
+    const isOwner = session.phase === 'connected' || session.phase === 'offline';
+    if (isOwner) void session.writeChanges(this.#deps.logger, 'subscriptions');
+  }
+
+  /** Step 4: sends SUBACK. */
+  #acknowledge(link: LinkToClient, packet: SubscribePacket, parts: readonly AppliedPart[]): void {
+    const { session, port, profile } = link;
+    const reasonCodes = parts.flatMap(({ codes }) => codes);
+    if (packet.packetId === NO_PACKET) {
+      if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
+    } else if (port.version === 3) {
+      if (parts.every(({ outcome }) => outcome === 'stored')) sendMqtt31Suback(link, packet, reasonCodes);
+      else port.disconnect(ReasonCode.unspecifiedError, 'broker'); // MQTT 3.1 has no failure code
+    } else {
+      const reasonString = parts.find((part) => part.reasonString !== undefined)?.reasonString;
+      const properties =
+        reasonString === undefined ? this.#deps.remoteWorkers.subackProperties(port) : { reasonString };
+      const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, profile);
+      if (suback) port.writeBuffer.write(suback);
+    }
+    port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
+  }
+
+  /** Logs rejected automatic subscriptions, because the client receives no SUBACK for them. */
+  #logRefusedAutomatic({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
+    const refused = subscriptions.flatMap(({ topicFilter }, i) => {
+      const code = codes[i] ?? 0;
+      return code < 0x80 ? [] : [{ topicFilter, reasonCode: `0x${code.toString(16)}` }];
+    });
+    this.#deps.logger.warn({ clientId, refused }, 'automatic subscriptions were refused');
+  }
+
+  /** Step 5: starts the deliveries that follow SUBACK. */
+  async #deliver(session: Session, parts: readonly AppliedPart[]): Promise<void> {
+    const { subscriptions, retainedOnSubscribe } = this.#deps;
+    const sending = parts.map(({ granted, reservation }) => {
+      for (const grant of granted) subscriptions.startDelivery(session, grant);
+      return retainedOnSubscribe.send(session, withRetained(granted), reservation);
+    });
+    await Promise.all(sending);
+  }
+
+  // The locks of exclusive filters, which are acquired before step 1.
+
+  /** Returns whether acquireExclusive() must be called before subscribe(). */
+  needsPeers({ subscriptions }: SubscribePacket): boolean {
+    return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
+  }
+
+  /**
+   * Acquires the packet's exclusive filters for the session. Returns the refusals to pass to subscribe().
+   * leaveUnused() releases the filters that were not subscribed to. Never rejects.
+   */
+  async acquireExclusive(
+    session: Session,
+    { subscriptions }: SubscribePacket,
+    refusals: Refusals = [],
+  ): Promise<Refusals> {
+    const { exclusive, logger } = this.#deps;
+    return await Promise.all(
+      subscriptions.map(async (one, i) => {
+        const filter = this.#exclusiveOf(one);
+        if (refusals[i] !== undefined || filter === undefined) return refusals[i];
+        if (this.#deps.subscriptions.isHeldByAnother(filter, session)) return undefined; // subscribe() refuses it
+        try {
+          return (await exclusive.acquire(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
+        } catch (error) {
+          const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
+          logger.error(fields, 'the owner of an exclusive filter could not be determined');
+          return ReasonCode.unspecifiedError;
+        }
+      }),
+    );
+  }
+
+  /** Releases the packet's exclusive filters that the session did not subscribe to. */
+  leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
+    for (const one of subscriptions) {
+      const filter = this.#exclusiveOf(one);
+      if (filter !== undefined) this.#deps.subscriptions.releaseIfUnused(filter, session);
+    }
+  }
+
+  #exclusiveOf({ topicFilter }: SubscriptionRequest): string | undefined {
+    const target = parseFilter(topicFilter, this.#deps.options);
+    return target.kind === 'exclusive' ? target.filter : undefined;
+  }
+
+  // UNSUBSCRIBE.
+
+  /** Without `slicing`, all subscriptions have ended when this returns. */
+  async unsubscribe(link: LinkToClient, packet: UnsubscribePacket, slicing?: Slicing): Promise<void> {
+    const { session } = link;
+    assert(session.link === link, 'the unsubscriber must own the session');
+    const topicFilters = this.#effectiveFilters(session, packet);
+    const reasonCodes: ReasonCode[] = [];
+    const removeAndStore = (part: readonly string[]) => {
+      for (const existed of this.#deps.subscriptions.remove(session, part))
+        reasonCodes.push(existed ? ReasonCode.success : ReasonCode.noSubscriptionExisted);
+      // If the broker crashes before this write, the subscription is restored. That is safe, because the client has
+      // received no UNSUBACK and retries. The write includes earlier changes that could not be stored.
+      return this.#store(session, 'the end of a subscription');
+    };
+    const outcomes =
+      slicing === undefined || topicFilters.length <= PART_FILTERS
+        ? [await removeAndStore(topicFilters)]
+        : await this.#inParts(link, topicFilters, slicing, removeAndStore);
+    if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
+
+    const isStored = outcomes.every((outcome) => outcome === true);
+    if (!isStored && link.port.version !== 5) {
+      link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // no failure code in MQTT 3
+      return;
+    }
+    const codes = isStored ? reasonCodes : topicFilters.map(() => ReasonCode.unspecifiedError);
+    if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
+    link.port.observer?.onUnsubscribed(topicFilters.slice(0, reasonCodes.length));
+  }
+
+  /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
+  #effectiveFilters(session: Session, { packetId, topicFilters }: UnsubscribePacket): readonly string[] {
+    if (!this.#deps.subscriptions.hasReplacedFilters) return topicFilters;
+    // A plug-in's own call names the effective filter, which it sees in `client.subscriptions`.
+    const isEffective = (filter: string) => packetId === NO_PACKET && session.subscriptions.has(filter);
+    return topicFilters.map((filter) =>
+      isEffective(filter) ? filter : (session.requestedAs(filter)?.record.topicFilter ?? filter),
+    );
+  }
+
+  // Large packets of both kinds.
 
   /**
    * Applies a large packet over several event-loop iterations, as if it were several packets. Returns undefined for the
@@ -180,165 +370,9 @@ export class SubscribeHandler {
     });
     return await Promise.all(parts);
   }
-
-  /** Starts the deliveries that follow SUBACK. */
-  async #beginAll(session: Session, parts: readonly AppliedPart[]): Promise<void> {
-    const sending = parts.map(({ granted, reservation }) => {
-      for (const one of granted) this.#deps.subscriptions.startDelivery(session, one);
-      return this.#deps.retainedOnSubscribe.send(session, granted.filter(getsRetained), reservation);
-    });
-    await Promise.all(sending);
-  }
-
-  /** Activates all subscriptions that are not rejected. Returns one code per filter, in order. [MQTT-3.8.4-6] */
-  #grantAll(
-    session: Session,
-    { packetId, subscriptions, properties }: SubscribePacket,
-    refusals: readonly (ReasonCode | undefined)[] | undefined,
-  ): {
-    readonly codes: readonly ReasonCode[];
-    readonly granted: Grant[];
-    readonly confirmations: Promise<void>[];
-    readonly reasonString: string | undefined;
-  } {
-    const codes: ReasonCode[] = [];
-    const granted: Grant[] = [];
-    const confirmations: Promise<void>[] = [];
-    const since = this.#deps.sinceFor(session, subscriptions);
-    let reasonString: string | undefined;
-    const identifier = properties?.subscriptionIdentifiers?.[0];
-    for (const [i, asked] of subscriptions.entries()) {
-      const request = packetId === NO_PACKET ? besideOwn(asked, session) : { identifier, ...asked };
-      const refusal = refusals?.[i];
-      const outcome =
-        refusal === undefined
-          ? this.#deps.granter.decide(session, request, since)
-          : this.#deps.granter.explain(refusal, session, asked);
-      if ('why' in outcome) {
-        codes.push(outcome.reasonCode);
-        reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${outcome.why}`;
-      } else {
-        const confirmed = this.#deps.subscriptions.add(session, outcome, { mayWait: packetId !== NO_PACKET });
-        confirmed.catch(() => {}); // reported by #persist()
-        confirmations.push(confirmed);
-        granted.push(outcome);
-        codes.push(outcome.record.qos);
-      }
-    }
-    assert(codes.length === subscriptions.length, 'each filter needs a reason code [MQTT-3.8.4-6]');
-    return { codes, granted, confirmations, reasonString };
-  }
-
-  /** Without `slicing`, all subscriptions have ended when this returns. */
-  async unsubscribe(link: LinkToClient, packet: UnsubscribePacket, slicing?: Slicing): Promise<void> {
-    const { session } = link;
-    assert(session.link === link, 'the unsubscriber must own the session');
-    const topicFilters = this.#effectiveFilters(session, packet);
-    const reasonCodes: ReasonCode[] = [];
-    const end = (some: readonly string[]) => {
-      for (const existed of this.#deps.subscriptions.remove(session, some))
-        reasonCodes.push(existed ? ReasonCode.success : ReasonCode.noSubscriptionExisted);
-      // If the broker crashes before this write, the subscription is restored. That is safe, because the client has
-      // received no UNSUBACK and retries. The write includes earlier changes that could not be stored.
-      return this.#persist(session, 'the end of a subscription');
-    };
-    const outcomes =
-      slicing === undefined || topicFilters.length <= PART_FILTERS
-        ? [await end(topicFilters)]
-        : await this.#inParts(link, topicFilters, slicing, end);
-    const kept = outcomes.every((isStored) => isStored === true);
-    const codes = kept ? reasonCodes : topicFilters.map(() => ReasonCode.unspecifiedError);
-    if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
-    if (!kept && link.port.version !== 5) {
-      link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // no failure code in MQTT 3
-      return;
-    }
-    if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
-    link.port.observer?.onUnsubscribed(topicFilters.slice(0, reasonCodes.length));
-  }
-
-  /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
-  #effectiveFilters(session: Session, { packetId, topicFilters }: UnsubscribePacket): readonly string[] {
-    if (!this.#deps.subscriptions.hasReplacedFilters) return topicFilters;
-    // A plug-in's own call names the effective filter, which it sees in `client.subscriptions`.
-    const isEffective = (filter: string) => packetId === NO_PACKET && session.subscriptions.has(filter);
-    return topicFilters.map((filter) =>
-      isEffective(filter) ? filter : (session.requestedAs(filter)?.record.topicFilter ?? filter),
-    );
-  }
-
-  /** Returns whether acquireExclusive() must be called before subscribe(). */
-  needsPeers({ subscriptions }: SubscribePacket): boolean {
-    return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
-  }
-
-  /**
-   * Acquires the packet's exclusive filters for the session. Returns the rejections to pass to subscribe().
-   * leaveUnused() releases the filters that were not subscribed to. Never rejects.
-   */
-  async acquireExclusive(
-    session: Session,
-    { subscriptions }: SubscribePacket,
-    refusals: readonly (ReasonCode | undefined)[] = [],
-  ): Promise<readonly (ReasonCode | undefined)[]> {
-    const { exclusive, logger } = this.#deps;
-    return await Promise.all(
-      subscriptions.map(async (one, i) => {
-        const filter = this.#exclusiveOf(one);
-        if (refusals[i] !== undefined || filter === undefined) return refusals[i];
-        if (this.#deps.subscriptions.isHeldByAnother(filter, session)) return undefined; // subscribe() rejects it
-        try {
-          return (await exclusive.acquire(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
-        } catch (error) {
-          const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
-          logger.error(fields, 'the owner of an exclusive filter could not be determined');
-          return ReasonCode.unspecifiedError;
-        }
-      }),
-    );
-  }
-
-  /** Releases the packet's exclusive filters that the session did not subscribe to. */
-  leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
-    for (const one of subscriptions) {
-      const filter = this.#exclusiveOf(one);
-      if (filter !== undefined) this.#deps.subscriptions.releaseIfUnused(filter, session);
-    }
-  }
-
-  #exclusiveOf({ topicFilter }: SubscriptionRequest): string | undefined {
-    const target = parseFilter(topicFilter, this.#deps.options);
-    return target.kind === 'exclusive' ? target.filter : undefined;
-  }
-
-  #isLocalShare({ topicFilter, noLocal }: SubscriptionRequest): boolean {
-    return noLocal && parseFilter(topicFilter, this.#deps.options).kind === 'shared';
-  }
-
-  /** Logs rejected automatic subscriptions, because the client receives no SUBACK for them. */
-  #logRefusedAutomatic({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
-    const refused = subscriptions.flatMap(({ topicFilter }, i) => {
-      const code = codes[i] ?? 0;
-      return code < 0x80 ? [] : [{ topicFilter, reasonCode: `0x${code.toString(16)}` }];
-    });
-    this.#deps.logger.warn({ clientId, refused }, 'automatic subscriptions were refused');
-  }
-
-  async #persist(
-    session: Session,
-    what: 'a subscription' | 'the end of a subscription',
-    confirmations: readonly Promise<void>[] = [],
-  ): Promise<boolean> {
-    try {
-      if (session.lifetime === 'durable') await session.saveSubscriptions();
-      await withSubackTimeout(this.#deps.clock, confirmations);
-      return true;
-    } catch (error) {
-      this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
-      return false;
-    }
-  }
 }
+
+const withRetained = (granted: readonly Grant[]): Grant[] => granted.filter(({ getsRetained }) => getsRetained);
 
 /**
  * Merges an automatic subscription with the client's own subscription to the same filter. Both apply, as with
