@@ -15,9 +15,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ageOf } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isRefusedMessage } from '../../access/reserved-topics.js';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
@@ -59,7 +57,7 @@ import {
 } from '../jobs/group-message.js';
 import type { InheritedJob } from '../jobs/inherited-job.js';
 import { JobHistory, type JobHistoryDeps } from '../jobs/job-history.js';
-import { type JobMemory, SHORT_OF_JOB_MEMORY } from '../jobs/job-memory.js';
+import type { JobMemory } from '../jobs/job-memory.js';
 import { encodeJobRecord, type JobRecord, type JobStatus, waitingAfter } from '../jobs/job-record.js';
 import { RetrySchedule } from '../jobs/retry-schedule.js';
 import type { GroupName } from '../jobs/share-groups.js';
@@ -68,6 +66,7 @@ import { MemberEligibility } from '../members/member-eligibility.js';
 import type { MemberInboxes } from '../members/member-inboxes.js';
 import type { ReturnedJob } from './delegation-frames.js';
 import { KeyOrder } from './key-order.js';
+import { QueueWarnings } from './queue-warnings.js';
 
 export interface GroupQueueDeps extends JobHistoryDeps {
   readonly logger: Logger;
@@ -156,6 +155,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   readonly #deps: GroupQueueDeps;
   readonly #node: NodeQueueState;
   readonly #eligibility: MemberEligibility;
+  readonly #warnings: QueueWarnings;
 
   // What configure() sets.
 
@@ -188,9 +188,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   readonly #delayedInMemory = new Set<GroupMessage>();
   /** The number of `archiving` messages whose dead letters are being stored. */
   #archiving = 0;
-  /** The other `archiving` messages, and why storage last refused one. */
+  /** The other `archiving` messages. */
   readonly #deadLetters: WaitingDeadLetters;
-  #letterRefusal = '';
   /** What counts towards HELD_MAX: the messages that wait in `#keys`, `#delayedInMemory`, and those of `#archiving`. */
   readonly #held = { messages: 0, bytes: 0 };
   /** The resent dead letters in any state, each with the callback of its resend(). */
@@ -212,7 +211,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   #isWaking = false;
   /** Once set, nothing is queued. Unsettled messages stay assigned, so the final cursor does not pass them. */
   #isClosed = false;
-  #limitLog: RateLimitedLog | undefined;
   readonly #canTake = (member: GroupMember): boolean =>
     !this.#isFull(member) && !this.#isUnguarded(member) && this.#deps.inboxes.canTake(member);
 
@@ -222,6 +220,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#node = node;
     this.history = new JobHistory(source.name.group, deps);
     this.#eligibility = new MemberEligibility(source);
+    this.#warnings = new QueueWarnings(source.name.group, SCHEDULED_MAX.node, deps);
     const { clock } = deps;
     this.#schedule = new RetrySchedule({
       clock,
@@ -280,25 +279,14 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   get warnings(): string[] {
-    const { group } = this.#source.name;
-    const dropped = `The queue ${group} cannot keep QoS 0 messages, and has dropped ${this.droppedAtQoS0}. Publish jobs at QoS 1.`;
-    const unstored = `The queue ${group} keeps ${this.#deadLetters.size} failed jobs in its backlog until their dead letters can be stored: ${this.#letterRefusal}.`;
-    return [
-      ...(this.droppedAtQoS0 > 0 ? [dropped] : []),
-      ...(this.#deadLetters.size > 0 ? [unstored] : []),
-      ...(this.#isScheduleFull ? [describeFullSchedule(group)] : []),
-      ...this.#concurrencyLimits().map(
-        (why) => `The workers of the queue ${group} run fewer jobs than their concurrency, because ${why}.`,
-      ),
-    ];
-  }
-
-  #concurrencyLimits(): string[] {
-    const workers = this.#source.group.members.map(({ session }) => session).filter(({ worker }) => worker);
-    const limit = this.#policy?.inflightMax ?? Number.POSITIVE_INFINITY;
-    if (workers.some((one) => !this.#isFull(one) && !one.canTakeMessage) && this.#deps.jobMemory.isFull)
-      return [SHORT_OF_JOB_MEMORY];
-    return workers.some(({ worker }) => (worker?.concurrency ?? 0) > limit) ? [`its max_inflight is ${limit}`] : [];
+    return this.#warnings.list({
+      droppedAtQoS0: this.droppedAtQoS0,
+      waitingLetters: this.#deadLetters.size,
+      isScheduleFull: this.#isScheduleFull,
+      members: this.#source.group.members.map(({ session }) => session),
+      inflightMax: this.#policy?.inflightMax,
+      isAtInflightMax: (member) => this.#isFull(member),
+    });
   }
 
   get hasCapacity(): boolean {
@@ -441,9 +429,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   #admits(at: StoredAt | undefined): boolean {
     if (this.#isScheduleFull) {
-      const { clock, logger } = this.#deps;
-      this.#limitLog ??= new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
-      this.#limitLog.log({}, () => describeFullSchedule(this.#source.name.group));
+      this.#warnings.logFullSchedule();
       return false;
     }
     if (this.hasDelayed && this.#schedule.isReordering) return false;
@@ -866,7 +852,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       const isWanted =
         this.#policy?.deliveriesMax !== undefined || (isOfHandler(failure) && error instanceof StorageError);
       if (mayWait && isWanted) {
-        this.#letterRefusal = errorMessage(error);
+        this.#warnings.onLetterRefused(error);
         return 'refused';
       }
       if (this.#node.isPaused) this.#release(item);
@@ -1066,6 +1052,3 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return true;
   }
 }
-
-const describeFullSchedule = (group: string): string =>
-  `The queue ${group} starts no new jobs, because ${SCHEDULED_MAX.node} jobs of all queues wait for a retry, behind one or for their dead letter. Fix the cause of the failures, or lower max_deliveries or retry_delay.`;
