@@ -232,149 +232,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#deadLetters = new WaitingDeadLetters({ clock, node, attempt: (letter) => this.#archiveAgain(letter) });
   }
 
-  get hasWaiting(): boolean {
-    return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0 || this.#schedule.hasDue;
-  }
-
-  get hasDelayed(): boolean {
-    return this.#schedule.size > 0;
-  }
-
-  /** Whether messages wait for a retry or for their dead letter, so that their payloads may be only in the log. */
-  get hasUnloaded(): boolean {
-    return this.hasDelayed || this.#deadLetters.size > 0;
-  }
-
-  get awaitsOutcomes(): boolean {
-    return this.#running + this.#archiving > 0;
-  }
-
-  /** Whether a successor needs the group's progress for resume(). */
-  get hasJobsToResume(): boolean {
-    return this.#isDeclared && (this.hasDelayed || (this.#node.isPaused && this.#running > 0));
-  }
-
-  get acceptsLetters(): boolean {
-    return !this.#isScheduleFull && (this.#resends?.size ?? 0) < RETRIED_LETTERS_MAX;
-  }
-
-  /** Whether all messages of resend() are settled or wait for a retry, and there is memory for more. */
-  get acceptsResends(): boolean {
-    return this.#isWithinHeldMax && [...(this.#resends?.keys() ?? [])].every(({ state }) => state === 'delayed');
-  }
-
-  get oldestLetter(): StoredLetter | undefined {
-    const [item] = this.#resends?.keys() ?? [];
-    return item?.letter;
-  }
-
-  /** Returns the messages that have failed and wait for their next attempt. */
-  retries(): GroupMessage[] {
-    return [...this.#schedule.items()].filter(({ id, history }) => id !== undefined && history.failures > 0);
-  }
-
-  /** The messages that members have, that wait for a retry, and that are resent dead letters in any state. */
-  get counts(): { readonly running: number; readonly retrying: number; readonly resent: number } {
-    return { running: this.#running, retrying: this.#schedule.retrying, resent: this.#resends?.size ?? 0 };
-  }
-
-  get warnings(): string[] {
-    return this.#warnings.list({
-      droppedAtQoS0: this.droppedAtQoS0,
-      waitingLetters: this.#deadLetters.size,
-      isScheduleFull: this.#isScheduleFull,
-      members: this.#source.group.members.map(({ session }) => session),
-      inflightMax: this.#policy?.inflightMax,
-      isAtInflightMax: (member) => this.#isFull(member),
-    });
-  }
-
-  get hasCapacity(): boolean {
-    return this.#source.group.members.some(({ session }) => this.#canTake(session));
-  }
-
-  /** Whether the group has a promise or state that spans its shards, so that they cannot be delegated. */
-  get needsOneDispatcher(): boolean {
-    if (this.#isDeclared) return !this.isParallel;
-    const { inflightMax, retryDelayMs } = this.#policy ?? {};
-    return this.#source.group.strategy.needsOneDispatcher === true || (inflightMax ?? retryDelayMs) !== undefined;
-  }
-
-  /** Whether the group is a declared queue that several brokers may dispatch now. */
-  get isParallel(): boolean {
-    return this.#policy?.parallelDispatch === true && this.allowsParallel && !this.#isScheduleFull;
-  }
-
-  /** Order and the workers of work() need the job records, which only the coordinator has. */
-  get allowsParallel(): boolean {
-    const { strategy, members } = this.#source.group;
-    const isOrdered = strategy.needsOneDispatcher === true || strategy.keyOf !== undefined;
-    return this.#isDeclared && !isOrdered && members.every(({ session }) => session.worker === undefined);
-  }
-
-  #isUnguarded(member: GroupMember): boolean {
-    return member.worker !== undefined && this.#source.isDelegate;
-  }
-
-  /** Returns whether an unread job of the shard has a record or is running, which a delegate would not know. */
-  hasKnownJobsIn(shard: number, isUnread: (offset: number) => boolean): boolean {
-    for (const ids of [this.#adopted?.ids, this.history.records?.keys()])
-      for (const id of ids ?? []) {
-        const at = this.#deps.jobIds.positionOf(id);
-        if (at?.shard === shard && isUnread(at.offset)) return true;
-      }
-    return false;
-  }
-
-  /** Continues a job that a delegate has returned. */
-  takeBack(shard: number, { offset, id, record }: ReturnedJob): void {
-    const item = Object.assign(new GroupMessage(undefined, { shard, offset }, this.#sequence++, this), { id });
-    if (this.#isClosed) this.#source.assign(item.at);
-    else this.#restoreRetry(item, this.history.receive(id, record));
-  }
-
-  /** Returns false unless this broker is the delegate of a declared queue. */
-  #returnToCoordinator(item: GroupMessage, status: JobStatus): boolean {
-    const { at } = item;
-    if (this.#source.returnJob === undefined || at === undefined || item.isTransferred) return false;
-    const record = item.history === NO_FAILURES ? undefined : this.history.recordOf(item, status);
-    const job = { offset: at.offset, id: this.history.idOf(item), record: record && String(encodeJobRecord(record)) };
-    if (!this.#source.returnJob(at.shard, job)) return false;
-    this.#move(item, 'settled');
-    return true;
-  }
-
-  get #isDeclared(): boolean {
-    return this.#policy?.filter === this.#source.name.filter;
-  }
-
-  get #isScheduleFull(): boolean {
-    return (
-      this.#node.scheduled >= SCHEDULED_MAX.node &&
-      this.#schedule.size + this.#deadLetters.size >= SCHEDULED_MAX.reserved
-    );
-  }
-
-  /** Yields the messages that wait with their payload. */
-  *waiting(): Generator<GroupMessage> {
-    yield* this.#delayedInMemory;
-    yield* this.#keys?.waiting() ?? [];
-    for (let i = 0, item = this.#returned.at(0); item !== undefined; item = this.#returned.at(++i)) yield item;
-  }
-
-  /** Returns the positions of the assigned messages that are only in the log. */
-  unloaded(): StoredAt[] {
-    return [...this.#schedule.items(), ...this.#deadLetters.items()].flatMap(({ at, isLoaded }) =>
-      at === undefined || isLoaded ? [] : at,
-    );
-  }
-
-  /** Settles those of them that the log has lost, which frees their keys. */
-  dropUnloaded(isDeleted: (at: StoredAt) => boolean): void {
-    const isLost = ({ at, isLoaded }: GroupMessage) => at !== undefined && !isLoaded && isDeleted(at);
-    for (const item of [...this.#schedule.remove(isLost), ...this.#deadLetters.remove(isLost)]) this.#finish(item);
-    this.#wakeSoon();
-  }
+  // Configuration and closing.
 
   /** Applies the policy and the group's current strategy. */
   configure(policy: ShareGroupPolicy | undefined): void {
@@ -391,12 +249,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#updateKeys();
   }
 
-  /** A key has one message in flight if that may be retried later. */
-  #updateKeys(): void {
-    if (this.#keys === undefined) return;
-    const { members } = this.#source.group;
-    this.#keys.isSerial = this.#policy?.retryDelayMs !== undefined || members.some(({ session }) => session.worker);
-    this.#mustReroute = true;
+  get #isDeclared(): boolean {
+    return this.#policy?.filter === this.#source.name.filter;
   }
 
   #orderBy(keyOf: ((message: ShareMessage) => string) | undefined): void {
@@ -414,6 +268,86 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       });
     for (const item of waiting) this.#requeue(item);
   }
+
+  #takeWaiting(): GroupMessage[] {
+    const items = this.#keys?.clear() ?? [];
+    for (let item = this.#returned.shift(); item !== undefined; item = this.#returned.shift()) items.push(item);
+    return items;
+  }
+
+  /** Called when a member has joined, left, connected or disconnected, or its permissions have changed. */
+  onMembersChanged(): void {
+    if (this.#keys === undefined) return;
+    this.#updateKeys();
+    this.#wakeSoon();
+  }
+
+  /** A key has one message in flight if that may be retried later. */
+  #updateKeys(): void {
+    if (this.#keys === undefined) return;
+    const { members } = this.#source.group;
+    this.#keys.isSerial = this.#policy?.retryDelayMs !== undefined || members.some(({ session }) => session.worker);
+    this.#mustReroute = true;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#schedule.close();
+    void this.#archiveAfterEnd(this.#deadLetters.close());
+    for (const item of this.#delayedInMemory) this.#hold(item, -1);
+    this.#delayedInMemory.clear();
+    this.#takeWaiting();
+    for (const resolve of this.#resends?.values() ?? []) resolve(false);
+  }
+
+  // The transitions, which all other methods share.
+
+  /** `member` is the one that acquires the message. */
+  #move(item: GroupMessage, state: MessageState, member?: GroupMember): void {
+    item.transitionTo(state);
+    const holder = member ?? item.member;
+    if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
+    if (holder !== undefined) this.#running += member ? 1 : -1;
+    if (item.member?.worker !== undefined) this.#deps.crashGuard.onEnded(item);
+    item.member = member;
+  }
+
+  #release(item: GroupMessage): void {
+    if (this.#returnToCoordinator(item, { state: 'waiting', delayMs: 0 })) return;
+    this.#move(item, 'available');
+    this.#requeue(item);
+  }
+
+  /** The message stays assigned, which holds back the cursor. */
+  #requeue(item: GroupMessage): void {
+    if (this.#isClosed) return;
+    if (item.message.publishedAtMs === 0) item.message.stamp(this.#deps.clock.wallTime());
+    if (this.#keys === undefined) this.#returned.push(item);
+    else this.#keys.returned(item);
+    this.#mustReroute = true;
+    this.#wakeSoon(); // after the member has returned all its messages
+  }
+
+  #finish(item: GroupMessage): void {
+    this.#move(item, 'settled');
+    if (((item.at ?? item.letter) !== undefined || item.message.qos > 0) && !item.isTransferred) this.transferred(item);
+    this.history.onSettled(item);
+    this.#schedule.onEnded(item);
+    if (this.#keys?.settled(item)) this.#wakeSoon();
+    this.#resends?.get(item)?.(true);
+    this.#resends?.delete(item);
+  }
+
+  #wakeSoon(): void {
+    if (this.#isWaking) return;
+    this.#isWaking = true;
+    this.#deps.clock.setImmediate(() => {
+      this.#isWaking = false;
+      if (!this.#isClosed) this.#source.wake();
+    });
+  }
+
+  // Taking new messages.
 
   /** Offers the next QoS 1 or 2 message. A message that is dropped counts as taken. */
   offer(message: OutgoingMessage, at: StoredAt | undefined): 'taken' | 'refused' {
@@ -468,96 +402,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return 'handled';
   }
 
-  /** Neither a wrong clock nor an earlier, longer retry delay extends the wait. */
-  #remainingDelayMs({ status, history, writtenAtMs }: JobRecord): number {
-    if (status.state !== 'waiting') return 0;
-    const delayMsMax = backoffMs(this.#policy?.retryDelayMs ?? NEW_QUEUE_DEFAULTS.retryDelayMs, history);
-    return Math.min(status.delayMs, delayMsMax) - Math.max(0, ageOf(this.#deps.clock, writtenAtMs));
-  }
-
-  /**
-   * Takes over the running jobs and the waiting retries of the previous coordinator, without reading the log. Those
-   * with a key are left to the reader, because an earlier job of that key may have to be repeated first.
-   */
-  resume(inherited: readonly InheritedJob[]): void {
-    const isUnsettled = this.#source.unsettledPositions();
-    const adopted = new AdoptedJobs();
-    this.#adopted = adopted;
-    for (const job of inherited) {
-      const item = this.#occupy(job);
-      // Otherwise the previous coordinator has already handled the outcome.
-      const isOpen = item.history.failures <= (job.assignment.monitoring?.failures ?? 0);
-      if (isOpen && (item.at === undefined || isUnsettled(item.at)))
-        adopted.add({ id: this.history.idOf(item), key: this.#keyOf?.(item.message), item, job });
-    }
-    if (this.#keys !== undefined) return;
-    const known: { id: string; at: StoredAt; record?: JobRecord }[] = [];
-    for (const { id, item } of adopted.all) if (item.at !== undefined) known.push({ id, at: item.at });
-    for (const [id, record] of this.history.records ?? []) {
-      const at = this.#deps.jobIds.positionOf(id);
-      const isDelayed = record.status.state === 'waiting' && record.status.delayMs > 0 && !record.isUnlogged;
-      if (at !== undefined && isDelayed && !adopted.has(id)) known.push({ id, at, record });
-    }
-    for (const { id, at, record } of this.#source.claim(known))
-      if (record === undefined) this.#confirm(adopted.take(id));
-      else this.#restoreRetry(Object.assign(new GroupMessage(undefined, at, this.#sequence++, this), { id }), record);
-  }
-
-  /** Counts an inherited job against its member and its key, for as long as the member holds it. */
-  #occupy(job: InheritedJob): GroupMessage {
-    const { message, at, monitoring } = job.assignment;
-    const item = new GroupMessage(message, at, this.#sequence++, this);
-    item.id = monitoring?.jobId;
-    item.history = this.history.find(item)?.history ?? NO_FAILURES;
-    this.#acquire(item, job.member);
-    if (job.member.worker !== undefined) this.#deps.crashGuard.adopt(item, this);
-    job.onEnded(() => {
-      this.#move(item, 'available');
-      this.#keys?.settled(item);
-      this.#wakeSoon();
-    });
-    return item;
-  }
-
-  #acquire(item: GroupMessage, member: GroupMember): void {
-    this.#move(item, 'acquired', member);
-    this.#keys?.acquired(item, member);
-  }
-
-  /** Lets the outcome of an adopted job count, even if it has arrived already. */
-  #confirm(adopted: AdoptedJob | undefined): void {
-    if (adopted === undefined) return;
-    const { item, job } = adopted;
-    this.#source.assign(item.at);
-    if (job.hasEnded) this.#acquire(item, job.member);
-    job.bind(item);
-  }
-
-  /** Called for each message that the reader reaches. Returns whether it is an adopted job, which needs no offer(). */
-  confirmAdopted(message: OutgoingMessage, at: StoredAt): boolean {
-    if (!this.#adopted?.size) return false;
-    const adopted = this.#adopted.take(this.#deps.jobIds.of(message, at));
-    if (adopted === undefined) this.#repeatAdopted(message, ({ item }) => item.at !== undefined);
-    this.#confirm(adopted);
-    return adopted !== undefined;
-  }
-
-  /** The message is repeated, so the adopted jobs that follow it in its key must run again. It waits for their end. */
-  #repeatAdopted(message: ShareMessage, follows: (adopted: AdoptedJob) => boolean): void {
-    if (this.#keyOf === undefined) return;
-    for (const { id, item } of this.#adopted?.ofKey(this.#keyOf(message)).filter(follows) ?? []) {
-      this.#adopted?.take(id);
-      this.#keys?.delayed(item);
-    }
-  }
-
-  #restoreRetry(item: GroupMessage, record: JobRecord | undefined, key?: string): void {
-    item.history = record?.history ?? NO_FAILURES;
-    this.#source.assign(item.at);
-    this.#markDelayed(item, record === undefined ? 0 : this.#remainingDelayMs(record));
-    this.#schedule.add(item, key);
-  }
-
   /** Sends a QoS 0 message, which never waits. */
   offerQoS0(message: OutgoingMessage): 'taken' | 'refused' {
     if (this.#node.isPaused) return 'refused';
@@ -573,44 +417,24 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     }
   }
 
-  /** Queues the `unlogged` messages of an earlier instance of the group. */
-  restore(messages: Iterable<OutgoingMessage>): void {
-    for (const message of new Set(messages)) {
-      this.unlogged.add(message);
-      this.#source.assign(undefined);
-      this.#requeue(new GroupMessage(message, undefined, this.#sequence++, this));
-    }
+  // Assigning `available` messages to members.
+
+  get hasWaiting(): boolean {
+    return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0 || this.#schedule.hasDue;
   }
 
-  /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
-  resend(message: OutgoingMessage): Promise<boolean> {
-    const item = new GroupMessage(message, undefined, this.#sequence++, this);
-    message.own();
-    this.#source.assign(undefined);
-    if (!this.#delayIfBlocked(item)) this.#requeue(item);
-    return this.#outcomeOf(item);
+  get hasCapacity(): boolean {
+    return this.#source.group.members.some(({ session }) => this.#canTake(session));
   }
 
-  /** Like resend(), but reads the message only when it is its turn. */
-  retryLetter(letter: StoredLetter): Promise<boolean> {
-    const adopted = this.#adopted?.take(letter.id);
-    const item = adopted?.item ?? new GroupMessage(undefined, undefined, this.#sequence++, this);
-    item.id = letter.id;
-    item.letter = letter;
-    const outcome = this.#outcomeOf(item);
-    if (adopted === undefined) {
-      this.#repeatAdopted(letter, () => true);
-      this.history.onResent(item);
-      this.#restoreRetry(item, this.history.find(item), this.#keyOf?.(letter));
-    }
-    this.#confirm(adopted);
-    return outcome;
+  #isFull(member: GroupMember): boolean {
+    const limit = this.#policy?.inflightMax;
+    if (limit === undefined) return false;
+    return (this.#acquired.get(member) ?? 0) >= Math.min(limit, member.worker?.concurrency ?? limit);
   }
 
-  #outcomeOf(item: GroupMessage): Promise<boolean> {
-    return new Promise((resolve) => {
-      this.#resends = (this.#resends ?? new Map()).set(item, resolve);
-    });
+  #isUnguarded(member: GroupMember): boolean {
+    return member.worker !== undefined && this.#source.isDelegate;
   }
 
   /** Sends the waiting messages. Returns `refused` if newer messages must wait behind them. */
@@ -631,44 +455,115 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     }
   }
 
-  get #canReleaseRetry(): boolean {
-    if (!this.#schedule.hasReady || this.#returned.length > 0 || !this.hasCapacity) return false;
-    // With keys, a retry may have to wait for its member although another has capacity.
-    return this.#keys?.isSerial !== true || this.#keys.size === 0 || this.#isWithinHeldMax;
-  }
-
-  #releaseRetries(): void {
-    while (this.#canReleaseRetry && (this.#isRetryTurn || !this.#source.hasUnoffered || this.#isScheduleFull)) {
-      const item = this.#schedule.shift();
-      assert(item !== undefined, 'a ready retry must be available');
-      this.#isRetryTurn = false;
-      if (this.#delayedInMemory.delete(item)) this.#hold(item, -1);
-      this.#move(item, 'available');
-      const status = item.letter && this.history.find(item)?.status;
-      if (status?.state === 'dead') void this.#deadLetter(item, status.failure);
-      else if (item.blockedKey !== undefined && this.#keys !== undefined) this.#keys.offer(item, true);
-      else if (!this.#delayIfBlocked(item)) this.#requeue(item);
-      this.#sendAvailable();
+  /** Offers the message to each member until one accepts it. */
+  #sendToAny(item: GroupMessage, isBurst = false): 'taken' | 'refused' {
+    const { group } = this.#source;
+    const { message } = item;
+    let tried: Set<GroupMember> | undefined;
+    for (let left = group.members.length; left > 0; left--) {
+      const member = group.pick(message, tried, this.#canTake);
+      if (member === undefined) break;
+      if (this.#eligibility.allows(member.session, message) && this.#send(item, member, isBurst) === 'taken')
+        return 'taken';
+      tried = (tried ?? new Set<GroupMember>()).add(member.session);
     }
-    this.#schedule.prepare();
+    return this.#failIfUndeliverable(item);
   }
 
-  /** Called when a member has joined, left, connected or disconnected, or its permissions have changed. */
-  onMembersChanged(): void {
-    if (this.#keys === undefined) return;
-    this.#updateKeys();
-    this.#wakeSoon();
+  #sendKeyed(item: GroupMessage, session: GroupMember | undefined): SendOutcome {
+    if (this.#dropIfExpired(item, item === this.#offered ? checkArrival : checkExpiry)) return 'taken';
+    const member = this.#subscriptionOf(session);
+    return member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, false);
   }
 
-  close(): void {
-    this.#isClosed = true;
-    this.#schedule.close();
-    void this.#archiveAfterEnd(this.#deadLetters.close());
-    for (const item of this.#delayedInMemory) this.#hold(item, -1);
-    this.#delayedInMemory.clear();
-    this.#takeWaiting();
-    for (const resolve of this.#resends?.values() ?? []) resolve(false);
+  #memberFor(message: OutgoingMessage): GroupMember | undefined {
+    return this.#source.group.pickWhere(message, (member) => this.#eligibility.allows(member, message))?.session;
   }
+
+  #subscriptionOf(member: GroupMember | undefined): SharedSubscription<GroupMember> | undefined {
+    return member && this.#source.group.members.find(({ session }) => session === member);
+  }
+
+  #dropIfExpired(item: GroupMessage, check = checkExpiry): boolean {
+    const { clock, stats } = this.#deps;
+    const { message } = item;
+    if (
+      message.expiresAtMs === undefined ||
+      check(message, expiryNow(clock, message), stats, shareName(this.#source.name))
+    )
+      return false;
+    this.#finish(item);
+    return true;
+  }
+
+  #failIfUndeliverable(item: GroupMessage): 'taken' | 'refused' {
+    const { message } = item;
+    const why = this.#isClosed ? undefined : this.#eligibility.whyUndeliverable(message);
+    if (why === undefined) return 'refused';
+    if (why === 'tooLarge') this.#fail(item, { cause: 'tooLarge' });
+    else if (!isRefusedMessage(message.topicName)) this.#discard(item, 'hook');
+    else if (this.#isDeclared && message.qos > 0) this.#retry(item, UNREADABLE_RETRY_MS);
+    else this.#finish(item); // it remains a dead letter
+    return 'taken';
+  }
+
+  #send(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
+    const { session } = member;
+    const isAcknowledged = item.message.qos > 0 && member.qos > 0;
+    const isGuarded = isAcknowledged && session.worker !== undefined;
+    if (isGuarded ? !this.#canTake(session) : isAcknowledged && this.#isFull(session)) return 'refused';
+    this.#move(item, 'acquired', session); // first, because the offer may settle it
+    if (!isGuarded || this.#deps.crashGuard.admit(item, this) === 'now') return this.#deliver(item, member, isBurst);
+    item.message.own();
+    return 'taken';
+  }
+
+  start(item: GroupMessage): void {
+    const member = this.#isClosed || this.#node.isPaused ? undefined : this.#subscriptionOf(item.member);
+    if (member === undefined) this.#release(item);
+    else if (this.#dropIfExpired(item, checkArrival)) this.#wakeSoon();
+    else if (this.#deliver(item, member, false) !== 'taken') this.#requeue(item);
+  }
+
+  /** Offers an acquired message to its member. Unless it is taken, it is available again. */
+  #deliver(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
+    const { session, retainAsPublished, subscriptionIdentifier } = member;
+    const { message, at } = item;
+    const qos = this.#isDeclared ? lowerQoS(member.qos, 1) : member.qos; // it may have subscribed before the declaration
+    const sentQoS = lowerQoS(message.qos, qos);
+    const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
+    const outcome = this.#deps.inboxes.offer(session, {
+      kind: 'group',
+      owner: item,
+      message,
+      terms: { qos, retainAsPublished, subscriptionIdentifiers },
+      at,
+      isBurst,
+      monitoring: this.#monitoringOf(item, sentQoS),
+      queue: at !== undefined || !this.unlogged.has(message) ? this.#monitoring?.group : undefined,
+    });
+    if (outcome !== 'taken') this.#move(item, 'available');
+    else if (sentQoS === 0) this.#finish(item);
+    if (outcome === 'taken' || outcome === 'refused') return outcome;
+    this.#eligibility.exclude(message, session.clientId, outcome);
+    return 'excluded';
+  }
+
+  #monitoringOf(item: GroupMessage, qos: QoS): Monitoring | undefined {
+    const { history, at } = item;
+    const isJob = qos > 0 && this.#isDeclared;
+    const addsProperties = (isJob && this.#policy?.jobProperties && item.member?.worker === undefined) || undefined;
+    const jobId = addsProperties || (isJob && at === undefined) ? this.history.idOf(item) : undefined;
+    if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2 && !jobId)) return this.#monitoring;
+    const { failures, batchMax } = history;
+    const monitoring = { ...this.#monitoring, failures, jobId, addsProperties };
+    const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
+    if (isGuarded || this.#policy?.deliveriesMax === undefined) return monitoring;
+    const isolationMs = batchMax && (history.isolationMs || ISOLATION.firstMs);
+    return { ...monitoring, batchMax, isolationMs, group: qos === 2 ? this.#source.name : monitoring.group };
+  }
+
+  // The outcomes of `acquired` messages.
 
   settled(item: GroupMessage, undelivered: Undelivered | undefined): void {
     if (undelivered === undefined) {
@@ -697,22 +592,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     else if (item.isLoaded) this.unlogged.delete(item.message);
   }
 
-  /** `member` is the one that acquires the message. */
-  #move(item: GroupMessage, state: MessageState, member?: GroupMember): void {
-    item.transitionTo(state);
-    const holder = member ?? item.member;
-    if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
-    if (holder !== undefined) this.#running += member ? 1 : -1;
-    if (item.member?.worker !== undefined) this.#deps.crashGuard.onEnded(item);
-    item.member = member;
-  }
-
-  #isFull(member: GroupMember): boolean {
-    const limit = this.#policy?.inflightMax;
-    if (limit === undefined) return false;
-    return (this.#acquired.get(member) ?? 0) >= Math.min(limit, member.worker?.concurrency ?? limit);
-  }
-
   #fail(item: GroupMessage, failure: Failure): void {
     const verdict = judgeFailure(item.history, failure, { ...this.#policy, isDeclared: this.#isDeclared });
     // An application may close its broker because of a job, so the orderly returns of a worker are stored too.
@@ -724,63 +603,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (verdict.next === 'retry' && !item.isTransferred) this.#retry(item, verdict.delayMs);
     else if (this.#policy?.deliveriesMax !== undefined || isOfHandler(failure)) void this.#deadLetter(item, failure);
     else this.#discardOrRelease(item, failure);
-  }
-
-  #retry(item: GroupMessage, delayMs: number): void {
-    if (delayMs === 0 || this.#isClosed) {
-      this.#release(item);
-      return;
-    }
-    this.#markDelayed(item, delayMs);
-    item.message.own();
-    this.#keys?.delayed(item);
-    queueMicrotask(() => this.#addToSchedule(item)); // the message may still be being dispatched
-  }
-
-  #markDelayed(item: GroupMessage, delayMs: number): void {
-    this.#move(item, 'delayed');
-    item.dueMs = this.#deps.clock.now() + delayMs;
-  }
-
-  #delay(item: GroupMessage, delayMs: number): void {
-    this.#markDelayed(item, delayMs);
-    this.#addToSchedule(item);
-  }
-
-  #delayIfBlocked(item: GroupMessage): boolean {
-    const isBlocked = this.#keyOf !== undefined && this.#schedule.isBlocked(this.#keyOf(item.message));
-    if (isBlocked) this.#delay(item, 0);
-    return isBlocked;
-  }
-
-  /** The message takes its key along. A key with several messages in flight stays in `#keys`, which blocks it. */
-  #addToSchedule(item: GroupMessage): void {
-    if (this.#isClosed) return;
-    const key = this.#keyOf?.(item.message);
-    const takesKey = key !== undefined && (this.#keys?.isSerial || this.#schedule.isBlocked(key));
-    this.#eligibility.forget(item.message); // the members may reconnect with other limits
-    if (item.letter !== undefined || (item.at !== undefined && this.#source.canReread)) item.unload();
-    else {
-      this.#delayedInMemory.add(item);
-      this.#hold(item, 1);
-    }
-    this.#schedule.add(item, takesKey ? key : undefined);
-    const followers = (takesKey && this.#keys?.evict(item)) || [];
-    for (const follower of followers) this.#delay(follower, 0);
-    if (followers.length > 0) this.#wakeSoon();
-  }
-
-  async #reload(item: GroupMessage): Promise<'loaded' | 'gone' | 'failed'> {
-    const found = await (item.at === undefined ? item.letter?.read() : this.#source.reread(item.at));
-    assert(found !== undefined, 'an unloaded message must be stored');
-    if (found === 'failed' || this.#isClosed) return 'failed';
-    if (typeof found !== 'string') {
-      item.load(found);
-      this.history.onReloaded(item);
-      return 'loaded';
-    }
-    this.#finish(item);
-    return 'gone';
   }
 
   /** Handles a message that is given up by a group without dead letters. */
@@ -803,15 +625,113 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#finish(item);
   }
 
-  #finish(item: GroupMessage): void {
-    this.#move(item, 'settled');
-    if (((item.at ?? item.letter) !== undefined || item.message.qos > 0) && !item.isTransferred) this.transferred(item);
-    this.history.onSettled(item);
-    this.#schedule.onEnded(item);
-    if (this.#keys?.settled(item)) this.#wakeSoon();
-    this.#resends?.get(item)?.(true);
-    this.#resends?.delete(item);
+  // Retries: the `delayed` messages.
+
+  get hasDelayed(): boolean {
+    return this.#schedule.size > 0;
   }
+
+  get #isScheduleFull(): boolean {
+    return (
+      this.#node.scheduled >= SCHEDULED_MAX.node &&
+      this.#schedule.size + this.#deadLetters.size >= SCHEDULED_MAX.reserved
+    );
+  }
+
+  #retry(item: GroupMessage, delayMs: number): void {
+    if (delayMs === 0 || this.#isClosed) {
+      this.#release(item);
+      return;
+    }
+    this.#markDelayed(item, delayMs);
+    item.message.own();
+    this.#keys?.delayed(item);
+    queueMicrotask(() => this.#addToSchedule(item)); // the message may still be being dispatched
+  }
+
+  #delayIfBlocked(item: GroupMessage): boolean {
+    const isBlocked = this.#keyOf !== undefined && this.#schedule.isBlocked(this.#keyOf(item.message));
+    if (isBlocked) this.#delay(item, 0);
+    return isBlocked;
+  }
+
+  #delay(item: GroupMessage, delayMs: number): void {
+    this.#markDelayed(item, delayMs);
+    this.#addToSchedule(item);
+  }
+
+  #markDelayed(item: GroupMessage, delayMs: number): void {
+    this.#move(item, 'delayed');
+    item.dueMs = this.#deps.clock.now() + delayMs;
+  }
+
+  /** The message takes its key along. A key with several messages in flight stays in `#keys`, which blocks it. */
+  #addToSchedule(item: GroupMessage): void {
+    if (this.#isClosed) return;
+    const key = this.#keyOf?.(item.message);
+    const takesKey = key !== undefined && (this.#keys?.isSerial || this.#schedule.isBlocked(key));
+    this.#eligibility.forget(item.message); // the members may reconnect with other limits
+    if (item.letter !== undefined || (item.at !== undefined && this.#source.canReread)) item.unload();
+    else {
+      this.#delayedInMemory.add(item);
+      this.#hold(item, 1);
+    }
+    this.#schedule.add(item, takesKey ? key : undefined);
+    const followers = (takesKey && this.#keys?.evict(item)) || [];
+    for (const follower of followers) this.#delay(follower, 0);
+    if (followers.length > 0) this.#wakeSoon();
+  }
+
+  #restoreRetry(item: GroupMessage, record: JobRecord | undefined, key?: string): void {
+    item.history = record?.history ?? NO_FAILURES;
+    this.#source.assign(item.at);
+    this.#markDelayed(item, record === undefined ? 0 : this.#remainingDelayMs(record));
+    this.#schedule.add(item, key);
+  }
+
+  /** Neither a wrong clock nor an earlier, longer retry delay extends the wait. */
+  #remainingDelayMs({ status, history, writtenAtMs }: JobRecord): number {
+    if (status.state !== 'waiting') return 0;
+    const delayMsMax = backoffMs(this.#policy?.retryDelayMs ?? NEW_QUEUE_DEFAULTS.retryDelayMs, history);
+    return Math.min(status.delayMs, delayMsMax) - Math.max(0, ageOf(this.#deps.clock, writtenAtMs));
+  }
+
+  async #reload(item: GroupMessage): Promise<'loaded' | 'gone' | 'failed'> {
+    const found = await (item.at === undefined ? item.letter?.read() : this.#source.reread(item.at));
+    assert(found !== undefined, 'an unloaded message must be stored');
+    if (found === 'failed' || this.#isClosed) return 'failed';
+    if (typeof found !== 'string') {
+      item.load(found);
+      this.history.onReloaded(item);
+      return 'loaded';
+    }
+    this.#finish(item);
+    return 'gone';
+  }
+
+  get #canReleaseRetry(): boolean {
+    if (!this.#schedule.hasReady || this.#returned.length > 0 || !this.hasCapacity) return false;
+    // With keys, a retry may have to wait for its member although another has capacity.
+    return this.#keys?.isSerial !== true || this.#keys.size === 0 || this.#isWithinHeldMax;
+  }
+
+  #releaseRetries(): void {
+    while (this.#canReleaseRetry && (this.#isRetryTurn || !this.#source.hasUnoffered || this.#isScheduleFull)) {
+      const item = this.#schedule.shift();
+      assert(item !== undefined, 'a ready retry must be available');
+      this.#isRetryTurn = false;
+      if (this.#delayedInMemory.delete(item)) this.#hold(item, -1);
+      this.#move(item, 'available');
+      const status = item.letter && this.history.find(item)?.status;
+      if (status?.state === 'dead') void this.#deadLetter(item, status.failure);
+      else if (item.blockedKey !== undefined && this.#keys !== undefined) this.#keys.offer(item, true);
+      else if (!this.#delayIfBlocked(item)) this.#requeue(item);
+      this.#sendAvailable();
+    }
+    this.#schedule.prepare();
+  }
+
+  // Dead letters: the `archiving` messages.
 
   async #deadLetter(item: GroupMessage, failure: Failure): Promise<void> {
     if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
@@ -873,6 +793,14 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return { name: this.#source.name, message, reason: describeFailure(failure), attempts, jobId, isRetried };
   }
 
+  async #archiveAgain(letter: PendingLetter): Promise<'ended' | 'refused' | 'unreadable'> {
+    const found = await this.#reload(letter.item);
+    if (found !== 'loaded') return found === 'gone' ? 'ended' : 'unreadable';
+    const outcome = await this.#archive(letter);
+    if (outcome === 'refused') letter.item.unload();
+    return outcome;
+  }
+
   /** The backlog ends with its group, so as many waiting dead letters as fit into memory move there. */
   async #archiveAfterEnd(letters: readonly PendingLetter[]): Promise<void> {
     for (const { item, failure, progress } of letters.slice(0, HELD_MAX.messages)) {
@@ -885,44 +813,195 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     }
   }
 
-  async #archiveAgain(letter: PendingLetter): Promise<'ended' | 'refused' | 'unreadable'> {
-    const found = await this.#reload(letter.item);
-    if (found !== 'loaded') return found === 'gone' ? 'ended' : 'unreadable';
-    const outcome = await this.#archive(letter);
-    if (outcome === 'refused') letter.item.unload();
+  // Resending dead letters.
+
+  /** Whether all messages of resend() are settled or wait for a retry, and there is memory for more. */
+  get acceptsResends(): boolean {
+    return this.#isWithinHeldMax && [...(this.#resends?.keys() ?? [])].every(({ state }) => state === 'delayed');
+  }
+
+  /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
+  resend(message: OutgoingMessage): Promise<boolean> {
+    const item = new GroupMessage(message, undefined, this.#sequence++, this);
+    message.own();
+    this.#source.assign(undefined);
+    if (!this.#delayIfBlocked(item)) this.#requeue(item);
+    return this.#outcomeOf(item);
+  }
+
+  get acceptsLetters(): boolean {
+    return !this.#isScheduleFull && (this.#resends?.size ?? 0) < RETRIED_LETTERS_MAX;
+  }
+
+  /** Like resend(), but reads the message only when it is its turn. */
+  retryLetter(letter: StoredLetter): Promise<boolean> {
+    const adopted = this.#adopted?.take(letter.id);
+    const item = adopted?.item ?? new GroupMessage(undefined, undefined, this.#sequence++, this);
+    item.id = letter.id;
+    item.letter = letter;
+    const outcome = this.#outcomeOf(item);
+    if (adopted === undefined) {
+      this.#repeatAdopted(letter, () => true);
+      this.history.onResent(item);
+      this.#restoreRetry(item, this.history.find(item), this.#keyOf?.(letter));
+    }
+    this.#confirm(adopted);
     return outcome;
   }
 
-  #release(item: GroupMessage): void {
-    if (this.#returnToCoordinator(item, { state: 'waiting', delayMs: 0 })) return;
-    this.#move(item, 'available');
-    this.#requeue(item);
-  }
-
-  /** The message stays assigned, which holds back the cursor. */
-  #requeue(item: GroupMessage): void {
-    if (this.#isClosed) return;
-    if (item.message.publishedAtMs === 0) item.message.stamp(this.#deps.clock.wallTime());
-    if (this.#keys === undefined) this.#returned.push(item);
-    else this.#keys.returned(item);
-    this.#mustReroute = true;
-    this.#wakeSoon(); // after the member has returned all its messages
-  }
-
-  #wakeSoon(): void {
-    if (this.#isWaking) return;
-    this.#isWaking = true;
-    this.#deps.clock.setImmediate(() => {
-      this.#isWaking = false;
-      if (!this.#isClosed) this.#source.wake();
+  #outcomeOf(item: GroupMessage): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#resends = (this.#resends ?? new Map()).set(item, resolve);
     });
   }
 
-  #takeWaiting(): GroupMessage[] {
-    const items = this.#keys?.clear() ?? [];
-    for (let item = this.#returned.shift(); item !== undefined; item = this.#returned.shift()) items.push(item);
-    return items;
+  get oldestLetter(): StoredLetter | undefined {
+    const [item] = this.#resends?.keys() ?? [];
+    return item?.letter;
   }
+
+  // Taking over from an earlier coordinator or instance of the group.
+
+  /** Whether a successor needs the group's progress for resume(). */
+  get hasJobsToResume(): boolean {
+    return this.#isDeclared && (this.hasDelayed || (this.#node.isPaused && this.#running > 0));
+  }
+
+  /**
+   * Takes over the running jobs and the waiting retries of the previous coordinator, without reading the log. Those
+   * with a key are left to the reader, because an earlier job of that key may have to be repeated first.
+   */
+  resume(inherited: readonly InheritedJob[]): void {
+    const isUnsettled = this.#source.unsettledPositions();
+    const adopted = new AdoptedJobs();
+    this.#adopted = adopted;
+    for (const job of inherited) {
+      const item = this.#occupy(job);
+      // Otherwise the previous coordinator has already handled the outcome.
+      const isOpen = item.history.failures <= (job.assignment.monitoring?.failures ?? 0);
+      if (isOpen && (item.at === undefined || isUnsettled(item.at)))
+        adopted.add({ id: this.history.idOf(item), key: this.#keyOf?.(item.message), item, job });
+    }
+    if (this.#keys !== undefined) return;
+    const known: { id: string; at: StoredAt; record?: JobRecord }[] = [];
+    for (const { id, item } of adopted.all) if (item.at !== undefined) known.push({ id, at: item.at });
+    for (const [id, record] of this.history.records ?? []) {
+      const at = this.#deps.jobIds.positionOf(id);
+      const isDelayed = record.status.state === 'waiting' && record.status.delayMs > 0 && !record.isUnlogged;
+      if (at !== undefined && isDelayed && !adopted.has(id)) known.push({ id, at, record });
+    }
+    for (const { id, at, record } of this.#source.claim(known))
+      if (record === undefined) this.#confirm(adopted.take(id));
+      else this.#restoreRetry(Object.assign(new GroupMessage(undefined, at, this.#sequence++, this), { id }), record);
+  }
+
+  /** Counts an inherited job against its member and its key, for as long as the member holds it. */
+  #occupy(job: InheritedJob): GroupMessage {
+    const { message, at, monitoring } = job.assignment;
+    const item = new GroupMessage(message, at, this.#sequence++, this);
+    item.id = monitoring?.jobId;
+    item.history = this.history.find(item)?.history ?? NO_FAILURES;
+    this.#acquire(item, job.member);
+    if (job.member.worker !== undefined) this.#deps.crashGuard.adopt(item, this);
+    job.onEnded(() => {
+      this.#move(item, 'available');
+      this.#keys?.settled(item);
+      this.#wakeSoon();
+    });
+    return item;
+  }
+
+  #acquire(item: GroupMessage, member: GroupMember): void {
+    this.#move(item, 'acquired', member);
+    this.#keys?.acquired(item, member);
+  }
+
+  /** Called for each message that the reader reaches. Returns whether it is an adopted job, which needs no offer(). */
+  confirmAdopted(message: OutgoingMessage, at: StoredAt): boolean {
+    if (!this.#adopted?.size) return false;
+    const adopted = this.#adopted.take(this.#deps.jobIds.of(message, at));
+    if (adopted === undefined) this.#repeatAdopted(message, ({ item }) => item.at !== undefined);
+    this.#confirm(adopted);
+    return adopted !== undefined;
+  }
+
+  /** Lets the outcome of an adopted job count, even if it has arrived already. */
+  #confirm(adopted: AdoptedJob | undefined): void {
+    if (adopted === undefined) return;
+    const { item, job } = adopted;
+    this.#source.assign(item.at);
+    if (job.hasEnded) this.#acquire(item, job.member);
+    job.bind(item);
+  }
+
+  /** The message is repeated, so the adopted jobs that follow it in its key must run again. It waits for their end. */
+  #repeatAdopted(message: ShareMessage, follows: (adopted: AdoptedJob) => boolean): void {
+    if (this.#keyOf === undefined) return;
+    for (const { id, item } of this.#adopted?.ofKey(this.#keyOf(message)).filter(follows) ?? []) {
+      this.#adopted?.take(id);
+      this.#keys?.delayed(item);
+    }
+  }
+
+  /** Queues the `unlogged` messages of an earlier instance of the group. */
+  restore(messages: Iterable<OutgoingMessage>): void {
+    for (const message of new Set(messages)) {
+      this.unlogged.add(message);
+      this.#source.assign(undefined);
+      this.#requeue(new GroupMessage(message, undefined, this.#sequence++, this));
+    }
+  }
+
+  // Delegating shards to peers.
+
+  /** Whether the group has a promise or state that spans its shards, so that they cannot be delegated. */
+  get needsOneDispatcher(): boolean {
+    if (this.#isDeclared) return !this.isParallel;
+    const { inflightMax, retryDelayMs } = this.#policy ?? {};
+    return this.#source.group.strategy.needsOneDispatcher === true || (inflightMax ?? retryDelayMs) !== undefined;
+  }
+
+  /** Whether the group is a declared queue that several brokers may dispatch now. */
+  get isParallel(): boolean {
+    return this.#policy?.parallelDispatch === true && this.allowsParallel && !this.#isScheduleFull;
+  }
+
+  /** Order and the workers of work() need the job records, which only the coordinator has. */
+  get allowsParallel(): boolean {
+    const { strategy, members } = this.#source.group;
+    const isOrdered = strategy.needsOneDispatcher === true || strategy.keyOf !== undefined;
+    return this.#isDeclared && !isOrdered && members.every(({ session }) => session.worker === undefined);
+  }
+
+  /** Returns whether an unread job of the shard has a record or is running, which a delegate would not know. */
+  hasKnownJobsIn(shard: number, isUnread: (offset: number) => boolean): boolean {
+    for (const ids of [this.#adopted?.ids, this.history.records?.keys()])
+      for (const id of ids ?? []) {
+        const at = this.#deps.jobIds.positionOf(id);
+        if (at?.shard === shard && isUnread(at.offset)) return true;
+      }
+    return false;
+  }
+
+  /** Returns false unless this broker is the delegate of a declared queue. */
+  #returnToCoordinator(item: GroupMessage, status: JobStatus): boolean {
+    const { at } = item;
+    if (this.#source.returnJob === undefined || at === undefined || item.isTransferred) return false;
+    const record = item.history === NO_FAILURES ? undefined : this.history.recordOf(item, status);
+    const job = { offset: at.offset, id: this.history.idOf(item), record: record && String(encodeJobRecord(record)) };
+    if (!this.#source.returnJob(at.shard, job)) return false;
+    this.#move(item, 'settled');
+    return true;
+  }
+
+  /** Continues a job that a delegate has returned. */
+  takeBack(shard: number, { offset, id, record }: ReturnedJob): void {
+    const item = Object.assign(new GroupMessage(undefined, { shard, offset }, this.#sequence++, this), { id });
+    if (this.#isClosed) this.#source.assign(item.at);
+    else this.#restoreRetry(item, this.history.receive(id, record));
+  }
+
+  // Payloads: held in memory, or only in the log.
 
   #canHold(at: StoredAt | undefined): boolean {
     const { messages, bytes } = this.#held;
@@ -944,111 +1023,56 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#node.heldBytes += change * message.heldBytes;
   }
 
-  /** Offers the message to each member until one accepts it. */
-  #sendToAny(item: GroupMessage, isBurst = false): 'taken' | 'refused' {
-    const { group } = this.#source;
-    const { message } = item;
-    let tried: Set<GroupMember> | undefined;
-    for (let left = group.members.length; left > 0; left--) {
-      const member = group.pick(message, tried, this.#canTake);
-      if (member === undefined) break;
-      if (this.#eligibility.allows(member.session, message) && this.#send(item, member, isBurst) === 'taken')
-        return 'taken';
-      tried = (tried ?? new Set<GroupMember>()).add(member.session);
-    }
-    return this.#failIfUndeliverable(item);
+  /** Yields the messages that wait with their payload. */
+  *waiting(): Generator<GroupMessage> {
+    yield* this.#delayedInMemory;
+    yield* this.#keys?.waiting() ?? [];
+    for (let i = 0, item = this.#returned.at(0); item !== undefined; item = this.#returned.at(++i)) yield item;
   }
 
-  #sendKeyed(item: GroupMessage, session: GroupMember | undefined): SendOutcome {
-    if (this.#dropIfExpired(item, item === this.#offered ? checkArrival : checkExpiry)) return 'taken';
-    const member = this.#subscriptionOf(session);
-    return member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, false);
+  /** Whether messages wait for a retry or for their dead letter, so that their payloads may be only in the log. */
+  get hasUnloaded(): boolean {
+    return this.hasDelayed || this.#deadLetters.size > 0;
   }
 
-  #send(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
-    const { session } = member;
-    const isAcknowledged = item.message.qos > 0 && member.qos > 0;
-    const isGuarded = isAcknowledged && session.worker !== undefined;
-    if (isGuarded ? !this.#canTake(session) : isAcknowledged && this.#isFull(session)) return 'refused';
-    this.#move(item, 'acquired', session); // first, because the offer may settle it
-    if (!isGuarded || this.#deps.crashGuard.admit(item, this) === 'now') return this.#deliver(item, member, isBurst);
-    item.message.own();
-    return 'taken';
+  /** Returns the positions of the assigned messages that are only in the log. */
+  unloaded(): StoredAt[] {
+    return [...this.#schedule.items(), ...this.#deadLetters.items()].flatMap(({ at, isLoaded }) =>
+      at === undefined || isLoaded ? [] : at,
+    );
   }
 
-  start(item: GroupMessage): void {
-    const member = this.#isClosed || this.#node.isPaused ? undefined : this.#subscriptionOf(item.member);
-    if (member === undefined) this.#release(item);
-    else if (this.#dropIfExpired(item, checkArrival)) this.#wakeSoon();
-    else if (this.#deliver(item, member, false) !== 'taken') this.#requeue(item);
+  /** Settles those of them that the log has lost, which frees their keys. */
+  dropUnloaded(isDeleted: (at: StoredAt) => boolean): void {
+    const isLost = ({ at, isLoaded }: GroupMessage) => at !== undefined && !isLoaded && isDeleted(at);
+    for (const item of [...this.#schedule.remove(isLost), ...this.#deadLetters.remove(isLost)]) this.#finish(item);
+    this.#wakeSoon();
   }
 
-  /** Offers an acquired message to its member. Unless it is taken, it is available again. */
-  #deliver(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
-    const { session, retainAsPublished, subscriptionIdentifier } = member;
-    const { message, at } = item;
-    const qos = this.#isDeclared ? lowerQoS(member.qos, 1) : member.qos; // it may have subscribed before the declaration
-    const sentQoS = lowerQoS(message.qos, qos);
-    const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
-    const outcome = this.#deps.inboxes.offer(session, {
-      kind: 'group',
-      owner: item,
-      message,
-      terms: { qos, retainAsPublished, subscriptionIdentifiers },
-      at,
-      isBurst,
-      monitoring: this.#monitoringOf(item, sentQoS),
-      queue: at !== undefined || !this.unlogged.has(message) ? this.#monitoring?.group : undefined,
+  // Status.
+
+  get awaitsOutcomes(): boolean {
+    return this.#running + this.#archiving > 0;
+  }
+
+  /** The messages that members have, that wait for a retry, and that are resent dead letters in any state. */
+  get counts(): { readonly running: number; readonly retrying: number; readonly resent: number } {
+    return { running: this.#running, retrying: this.#schedule.retrying, resent: this.#resends?.size ?? 0 };
+  }
+
+  /** Returns the messages that have failed and wait for their next attempt. */
+  retries(): GroupMessage[] {
+    return [...this.#schedule.items()].filter(({ id, history }) => id !== undefined && history.failures > 0);
+  }
+
+  get warnings(): string[] {
+    return this.#warnings.list({
+      droppedAtQoS0: this.droppedAtQoS0,
+      waitingLetters: this.#deadLetters.size,
+      isScheduleFull: this.#isScheduleFull,
+      members: this.#source.group.members.map(({ session }) => session),
+      inflightMax: this.#policy?.inflightMax,
+      isAtInflightMax: (member) => this.#isFull(member),
     });
-    if (outcome !== 'taken') this.#move(item, 'available');
-    else if (sentQoS === 0) this.#finish(item);
-    if (outcome === 'taken' || outcome === 'refused') return outcome;
-    this.#eligibility.exclude(message, session.clientId, outcome);
-    return 'excluded';
-  }
-
-  #monitoringOf(item: GroupMessage, qos: QoS): Monitoring | undefined {
-    const { history, at } = item;
-    const isJob = qos > 0 && this.#isDeclared;
-    const addsProperties = (isJob && this.#policy?.jobProperties && item.member?.worker === undefined) || undefined;
-    const jobId = addsProperties || (isJob && at === undefined) ? this.history.idOf(item) : undefined;
-    if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2 && !jobId)) return this.#monitoring;
-    const { failures, batchMax } = history;
-    const monitoring = { ...this.#monitoring, failures, jobId, addsProperties };
-    const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
-    if (isGuarded || this.#policy?.deliveriesMax === undefined) return monitoring;
-    const isolationMs = batchMax && (history.isolationMs || ISOLATION.firstMs);
-    return { ...monitoring, batchMax, isolationMs, group: qos === 2 ? this.#source.name : monitoring.group };
-  }
-
-  #memberFor(message: OutgoingMessage): GroupMember | undefined {
-    return this.#source.group.pickWhere(message, (member) => this.#eligibility.allows(member, message))?.session;
-  }
-
-  #subscriptionOf(member: GroupMember | undefined): SharedSubscription<GroupMember> | undefined {
-    return member && this.#source.group.members.find(({ session }) => session === member);
-  }
-
-  #failIfUndeliverable(item: GroupMessage): 'taken' | 'refused' {
-    const { message } = item;
-    const why = this.#isClosed ? undefined : this.#eligibility.whyUndeliverable(message);
-    if (why === undefined) return 'refused';
-    if (why === 'tooLarge') this.#fail(item, { cause: 'tooLarge' });
-    else if (!isRefusedMessage(message.topicName)) this.#discard(item, 'hook');
-    else if (this.#isDeclared && message.qos > 0) this.#retry(item, UNREADABLE_RETRY_MS);
-    else this.#finish(item); // it remains a dead letter
-    return 'taken';
-  }
-
-  #dropIfExpired(item: GroupMessage, check = checkExpiry): boolean {
-    const { clock, stats } = this.#deps;
-    const { message } = item;
-    if (
-      message.expiresAtMs === undefined ||
-      check(message, expiryNow(clock, message), stats, shareName(this.#source.name))
-    )
-      return false;
-    this.#finish(item);
-    return true;
   }
 }
