@@ -1,5 +1,14 @@
 // Assigns the messages of one share group to its members, and handles the outcomes. (MQTT5 §4.8.2)
 //
+// Each message is in one of five states (group-message.ts). The usual path is the first line:
+//
+//   available → acquired → settled
+//               acquired → available             its member has returned it
+//               acquired → delayed → available   it has failed, and is retried
+//               acquired → archiving → settled   it is given up, and becomes a dead letter
+//
+// Only #move() changes the state. A message has a member exactly while it is acquired, and is offered to no other.
+//
 //   - Members that are offline, have a full send window or are at `max_inflight` are skipped. With a hash strategy, a
 //     message waits for its member instead (key-order.ts).
 //   - If a member disconnects, its QoS 1 messages go to another member. Its QoS 2 messages stay with it [MQTT-4.8.2-4]
@@ -304,10 +313,12 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** `member` is the one that acquires the message. */
   #move(item: GroupMessage, state: MessageState, member?: GroupMember): void {
+    assert((state === 'acquired') === (member !== undefined), 'exactly an acquired message must have a member', state);
     item.transitionTo(state);
     const holder = member ?? item.member;
     if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
     if (holder !== undefined) this.#running += member ? 1 : -1;
+    assert(this.#running >= 0, 'a message must leave its member only once');
     if (item.member?.worker !== undefined) this.#deps.crashGuard.onEnded(item);
     item.member = member;
   }
@@ -528,6 +539,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** Offers an acquired message to its member. Unless it is taken, it is available again. */
   #deliver(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
     const { session, retainAsPublished, subscriptionIdentifier } = member;
+    assert(item.member === session, 'a message must be offered only to the member that has acquired it');
     const { message, at } = item;
     const qos = this.#isDeclared ? lowerQoS(member.qos, 1) : member.qos; // it may have subscribed before the declaration
     const sentQoS = lowerQoS(message.qos, qos);
