@@ -172,301 +172,7 @@ export class PersistentSessionDelivery
     this.dropBelow(deps.reader.logStarts); // the previous broker answers for them (operations/backlog/retention-monitor.ts)
   }
 
-  get consumer(): string {
-    return this.#deps.consumer;
-  }
-
-  get queue(): string {
-    return this.#deps.clientId;
-  }
-
-  #begin(from: RestoredInflight = { deliveries: [], done: [], nextPacketId: this.#nextPacketId }): Flight {
-    const { inflightMax } = this.#deps.options;
-    const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
-    const onPacketIdStored = () => this.#onPacketIdStored();
-    const onReleased = (entry: Inflight) => this.#onReleased(entry);
-    const inflight = new DurableInflight({ inflightMax, logStep, onPacketIdStored, onReleased }, from);
-    const window = new SendWindow(inflight, inflightMax, this.#deps.stats);
-    if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
-    return { window, inflight };
-  }
-
-  #releaseIdleFlight(): void {
-    if (this.#link !== undefined || !this.#flight?.inflight.isEmpty) return;
-    this.#nextPacketId = this.nextPacketId;
-    this.#flight = undefined;
-  }
-
-  get #window(): SendWindow {
-    this.#flight ??= this.#begin();
-    return this.#flight.window;
-  }
-
-  get #inflight(): DurableInflight {
-    this.#flight ??= this.#begin();
-    return this.#flight.inflight;
-  }
-
-  get ownsAllShards(): boolean {
-    return true;
-  }
-
-  get generation(): number | undefined {
-    return this.#deps.generation();
-  }
-
-  get capacity(): number {
-    return this.#resend.length > 0 ? 0 : this.#quota;
-  }
-
-  get #quota(): number {
-    return this.#link === undefined || this.#link.port.congested ? 0 : this.#window.quota;
-  }
-
-  get assignmentCapacity(): number {
-    return this.#resend.length > 0 ? 0 : this.assignmentQuota;
-  }
-
-  /** Like `assignmentCapacity`, regardless of pending resends. */
-  get assignmentQuota(): number {
-    if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
-    const quota = this.#quota;
-    return quota > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : quota;
-  }
-
-  /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
-  replayCapacity(at: StoredAt): number {
-    return this.#resend.length === 0 || this.#precedesResend(at, 'replay') ? this.assignmentQuota : 0;
-  }
-
-  /** Returns the position of the next resend, if it waits for this reader. */
-  #awaitedResend(reader: Reader): StoredAt | undefined {
-    const [first] = this.#resend;
-    // A replay resumes behind its restored QoS 1 messages, so only its QoS 2 messages wait for it.
-    const kind = reader === 'session' ? 'subscription' : 'restoredAssignment';
-    if (first?.at === undefined || first.kind !== kind || !awaitsResend(first)) return undefined;
-    if (this.inflight === LARGEST_PACKET_ID || this.isDeferred) return undefined; // the reader could not send
-    if (reader === 'replay') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
-    return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
-  }
-
-  #precedesResend({ shard, offset }: StoredAt, reader: Reader): boolean {
-    const next = this.#awaitedResend(reader);
-    if (next === undefined) return false;
-    return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
-  }
-
-  /** Called when a replay has advanced or ended, for which a resend may have waited. */
-  onReplayMoved(): void {
-    if (this.#resend.length > 0) this.#maybeRead();
-  }
-
-  get inflight(): number {
-    return this.#flight === undefined ? 0 : this.#flight.inflight.size;
-  }
-
-  get waiting(): SessionDelivery['waiting'] {
-    return { messages: this.#positions.waiting(this.#deps.reader.counter), isFull: false };
-  }
-
-  oldestWaiting(): Promise<number | undefined> {
-    const inflight: number[] = []; // sparse: the lowest offset by shard
-    this.#flight?.inflight.lower(inflight, 'subscription');
-    const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#positions.firstWaiting()];
-    return oldestPublishTime(places, this.#deps, this.consumer);
-  }
-
-  contents(): QueueContents {
-    const inflight = this.#unreceived().map(({ message, at, terms, qos }) => ({ message, at, terms, qos }));
-    const grantFor = (message: OutgoingMessage, at: StoredAt) => this.#queuedGrant(message, at);
-    const unread = groupByShard(this.#positions.unreadRanges());
-    return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
-  }
-
-  #unreceived(): Inflight[] {
-    return [...(this.#flight?.inflight.values() ?? [])].filter(isUnreceived);
-  }
-
-  /** Returns the in-flight messages of the session's backlog. A share group takes back its QoS 1 messages. */
-  unacknowledged(): readonly Inflight[] {
-    if (this.#flight === undefined) return NOTHING_TO_RESEND;
-    return this.#unreceived().filter(
-      ({ isDropped, qos, assignment }) => !isDropped && (qos === 2 || assignment?.kind !== 'group'),
-    );
-  }
-
-  /**
-   * Removes the messages below these offsets from the backlog, because the log no longer has them. That needs no commit
-   * of the cursor: a restored session never starts before the log does.
-   */
-  dropBelow(offsets: readonly number[]): void {
-    this.#positions.dropBelow(offsets);
-    for (const entry of this.unacknowledged())
-      if (entry.at && entry.at.offset < (offsets[entry.at.shard] ?? 0)) this.#inflight.markDropped(entry);
-  }
-
-  dropAll(): void {
-    this.#positions.dropBelow(this.#deps.log.ends());
-    for (const entry of this.unacknowledged()) this.#inflight.markDropped(entry);
-  }
-
-  /** Whether any in-flight message is outside the message shards. */
-  get hasRetained(): boolean {
-    for (const { kind } of this.#flight?.inflight.values() ?? []) if (kind === 'direct') return true;
-    return false;
-  }
-
-  /** Whether a replay is waiting for the session log to record a message before it can advance. */
-  get holdsReplays(): boolean {
-    for (const { kind, stage, step } of this.#flight?.inflight.values() ?? [])
-      if (kind === 'replay' && stage === 'unsent' && step === 'fine') return true;
-    return false;
-  }
-
-  /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
-  resentOffsets(shard: number): ReadonlySet<number> {
-    return new Set(this.#flight?.inflight.restoredAssignments(shard));
-  }
-
-  /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
-  cursors(): number[] {
-    const lowest = this.#positions.lowest();
-    this.#flight?.inflight.lower(lowest, 'subscription');
-    return lowest;
-  }
-
-  /** Like cursors(), but ignores the messages in flight. */
-  firstUnread(): number[] {
-    return this.#positions.lowest();
-  }
-
-  /** Yields the positions of all stored messages whose handshake is incomplete, including those of share groups. */
-  *inflightPositions(): Generator<StoredAt> {
-    for (const { at } of this.#flight?.inflight.values() ?? []) if (at !== undefined) yield at;
-  }
-
-  /** Filters the given positions. A position is kept if the client still has unacknowledged messages below it. */
-  waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
-    const cursors = this.cursors();
-    return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
-  }
-
-  /**
-   * Makes the session read every record below these offsets. This is needed after a subscription is downgraded to QoS
-   * 0, because the offline index covers only current QoS 1 and 2 subscriptions.
-   */
-  readBelow(offsets: ReadonlyMap<number, number>): void {
-    this.#positions.readBelow(offsets);
-  }
-
-  /** Queues everything from this position on again. The client must be offline, and no log step may be pending. */
-  rewind(from: StoredAt): void {
-    assert(this.#link === undefined, 'a rewound session must be disconnected');
-    this.#positions.rewind(from);
-    this.#flight?.inflight.rewind(from);
-  }
-
-  needed(): number[] {
-    const lowest = this.cursors();
-    // The session log refers to these offsets.
-    this.#flight?.inflight.lower(lowest, 'group');
-    this.#flight?.inflight.lower(lowest, 'restoredAssignment');
-    return lowest;
-  }
-
-  committed(cursors: readonly number[]): void {
-    this.#flight?.inflight.committed(cursors);
-    this.#releaseIdleFlight();
-  }
-
-  get nextPacketId(): number {
-    return this.#flight?.inflight.nextPacketId ?? this.#nextPacketId;
-  }
-
-  /** Whether a restored session needs more than `nextPacketId` to continue with the same range of ids. */
-  get holdsPacketIds(): boolean {
-    return this.#flight?.inflight.holdsPacketIds === true;
-  }
-
-  /** The packet id with which the session must continue after a crash. */
-  get nextRangeStart(): number {
-    return nextRangeStart(this.nextPacketId, this.#deps.options.inflightMax);
-  }
-
-  /** Whether the session log has the current stage of every QoS 2 message. */
-  get isLogged(): boolean {
-    for (const { stage } of this.#flight?.inflight.values() ?? [])
-      if (stage === 'unsent' || stage === 'releasing') return false;
-    return true;
-  }
-
-  /** Only the messages of a larger window, before the setting was lowered, can exceed the limit. */
-  get canSaveInflight(): boolean {
-    return this.inflight <= rangeSizeFor(this.#deps.options.inflightMax);
-  }
-
-  saveInflight(): SavedInflight | undefined {
-    assert(this.#link === undefined, 'a saved session must be disconnected');
-    return this.canSaveInflight ? (this.#flight ?? this.#begin()).inflight.save(this.firstUnread()) : undefined;
-  }
-
-  /** Records that the next recovery must forget what the replays have sent. Resolves with whether that is stored. */
-  logReplaysChanged(): Promise<boolean> {
-    const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION } as const;
-    return new Promise((resolve) => {
-      const then = () => resolve(true);
-      const failed = () => resolve(false);
-      this.#deps.logStep(step, { then, failed });
-    });
-  }
-
-  /** See DurableInflight. */
-  resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
-    return this.#flight?.inflight.resumeReplay(subscription, replay, terms);
-  }
-
-  /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
-  unackedRanges(): readonly UnreadRange[] {
-    assert(this.#link === undefined, 'a migrating session must be disconnected');
-    const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
-    return [...byShard].flatMap(([shard, ranges]) => {
-      ranges.coalesce(RANGES_MOVED_MAX);
-      return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
-    });
-  }
-
-  /** Returns the unacknowledged ranges that the session tracks itself, rather than through the offline index. */
-  unindexedRanges(): RangesByShard {
-    const unread = [...this.#positions.unindexedRanges()];
-    const inflight = this.#flight?.inflight.ownRanges() ?? [];
-    return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
-  }
-
-  /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
-  sentBelow(): number[] {
-    const below: number[] = [];
-    for (const { qos, kind, at } of this.#flight?.inflight.values() ?? [])
-      if (qos === 1 && kind === 'subscription') below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
-    return Array.from(below, (offset) => offset ?? 0);
-  }
-
-  /** Returns the QoS 2 deliveries for a session log snapshot. */
-  qos2Snapshot(): Iterable<QoS2SnapshotEntry> {
-    return this.#flight?.inflight.qos2Snapshot() ?? [];
-  }
-
-  /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
-  offlineSince(shard: number): number | undefined {
-    return this.#positions.offlineSince(shard);
-  }
-
-  /** Called when the backlog scan that follows broker startup has finished. */
-  onSearched(): void {
-    if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
-    this.#positions.arrive();
-    this.#maybeRead();
-    this.#offerCapacity();
-  }
+  // Connecting and disconnecting.
 
   start(link: DeliveryLink): void {
     assert(this.#link === undefined, 'the previous connection must be detached');
@@ -491,8 +197,20 @@ export class PersistentSessionDelivery
     }
   }
 
+  /** Called when the backlog scan that follows broker startup has finished. */
+  onSearched(): void {
+    if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
+    this.#positions.arrive();
+    this.#maybeRead();
+    this.#offerCapacity();
+  }
+
   leave(): void {
     // Nothing to do: the log is read when the client reconnects.
+  }
+
+  revoke(): void {
+    // Nothing to do: reads use the current subscriptions, and resends check permissions.
   }
 
   detach(): void {
@@ -520,46 +238,70 @@ export class PersistentSessionDelivery
     this.#flight?.inflight.clear();
   }
 
-  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
-    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
-    const link = this.#link;
-    if (link === undefined || link.port.isLeaving) return;
-    if (this.capacity === 0) {
-      const { clientId: client } = link.port;
-      const { topicName: topic } = message;
-      this.#deps.stats.onQueueFull('queue', { client, topic }, () => ({ consumer: this.#deps.consumer, topic }));
-      return;
-    }
-    message.own();
-    this.#send(link, { message, terms, at: undefined, assignment: undefined });
+  // The send window, and the capacity that it leaves.
+
+  get #window(): SendWindow {
+    this.#flight ??= this.#begin();
+    return this.#flight.window;
   }
 
-  deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
-    const link = this.#link;
-    if (link === undefined || link.port.isLeaving || this.#resend.length > 0) return 'refused';
-    const send = () => {
-      message.own();
-      this.#send(link, { message, terms, at: undefined, assignment: undefined });
-    };
-    if (this.#window.useReserved(send)) return 'taken';
-    // The rest of the quota is the turn of the messages that are being read.
-    const isReading = this.#start === 'scheduled' || this.#reader?.isReading === true;
-    if (this.capacity === 0 || (isReading && this.#window.isReserving)) return 'refused';
-    send();
-    return 'taken';
+  get #inflight(): DurableInflight {
+    this.#flight ??= this.#begin();
+    return this.#flight.inflight;
   }
 
-  /** Called when a retained message is sent at QoS 0. A resend must not leave the client with an older value. */
-  repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
-    this.#flight?.inflight.repeatAfterResend(message, terms);
+  #begin(from: RestoredInflight = { deliveries: [], done: [], nextPacketId: this.#nextPacketId }): Flight {
+    const { inflightMax } = this.#deps.options;
+    const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
+    const onPacketIdStored = () => this.#onPacketIdStored();
+    const onReleased = (entry: Inflight) => this.#onReleased(entry);
+    const inflight = new DurableInflight({ inflightMax, logStep, onPacketIdStored, onReleased }, from);
+    const window = new SendWindow(inflight, inflightMax, this.#deps.stats);
+    if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
+    return { window, inflight };
   }
 
-  setRetainedWaiting(isWaiting: boolean): void {
-    if (this.#link === undefined) return;
-    // Resends precede retained messages, so they need the whole window.
-    if (isWaiting && this.#resend.length === 0) this.#window.reserveForRetained();
-    else if (this.#flight?.window.endReservation()) this.onWritable();
+  #releaseIdleFlight(): void {
+    if (this.#link !== undefined || !this.#flight?.inflight.isEmpty) return;
+    this.#nextPacketId = this.nextPacketId;
+    this.#flight = undefined;
   }
+
+  get capacity(): number {
+    return this.#resend.length > 0 ? 0 : this.#quota;
+  }
+
+  get #quota(): number {
+    return this.#link === undefined || this.#link.port.congested ? 0 : this.#window.quota;
+  }
+
+  get assignmentCapacity(): number {
+    return this.#resend.length > 0 ? 0 : this.assignmentQuota;
+  }
+
+  /** Like `assignmentCapacity`, regardless of pending resends. */
+  get assignmentQuota(): number {
+    if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
+    const quota = this.#quota;
+    return quota > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : quota;
+  }
+
+  /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
+  replayCapacity(at: StoredAt): number {
+    return this.#resend.length === 0 || this.#precedesResend(at, 'replay') ? this.assignmentQuota : 0;
+  }
+
+  onWritable(): void {
+    this.#maybeRead();
+    this.#offerCapacity();
+  }
+
+  /** Retained messages may be due although the send window is full. */
+  #offerCapacity(): void {
+    if (this.#link !== undefined) this.#deps.onCapacity();
+  }
+
+  // Live delivery.
 
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
     const link = this.#link;
@@ -593,6 +335,55 @@ export class PersistentSessionDelivery
     return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
   }
 
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving) return;
+    if (this.capacity === 0) {
+      const { clientId: client } = link.port;
+      const { topicName: topic } = message;
+      this.#deps.stats.onQueueFull('queue', { client, topic }, () => ({ consumer: this.#deps.consumer, topic }));
+      return;
+    }
+    message.own();
+    this.#send(link, { message, terms, at: undefined, assignment: undefined });
+  }
+
+  // Retained messages, and their order among the stored ones.
+
+  deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving || this.#resend.length > 0) return 'refused';
+    const send = () => {
+      message.own();
+      this.#send(link, { message, terms, at: undefined, assignment: undefined });
+    };
+    if (this.#window.useReserved(send)) return 'taken';
+    // The rest of the quota is the turn of the messages that are being read.
+    const isReading = this.#start === 'scheduled' || this.#reader?.isReading === true;
+    if (this.capacity === 0 || (isReading && this.#window.isReserving)) return 'refused';
+    send();
+    return 'taken';
+  }
+
+  /** Called when a retained message is sent at QoS 0. A resend must not leave the client with an older value. */
+  repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    this.#flight?.inflight.repeatAfterResend(message, terms);
+  }
+
+  setRetainedWaiting(isWaiting: boolean): void {
+    if (this.#link === undefined) return;
+    // Resends precede retained messages, so they need the whole window.
+    if (isWaiting && this.#resend.length === 0) this.#window.reserveForRetained();
+    else if (this.#flight?.window.endReservation()) this.onWritable();
+  }
+
+  /** Whether any in-flight message is outside the message shards. */
+  get hasRetained(): boolean {
+    for (const { kind } of this.#flight?.inflight.values() ?? []) if (kind === 'direct') return true;
+    return false;
+  }
+
   queueEnd(): QueueEnd {
     return this.#deps.log.ends();
   }
@@ -623,12 +414,186 @@ export class PersistentSessionDelivery
     return this.#limit !== undefined && this.#resend.length === 0 && offset >= (this.#limit[shard] ?? 0);
   }
 
+  // Reading the log.
+
+  #maybeRead(): void {
+    if (this.#start === 'scheduled' || this.#reader?.isReading === true || !this.#canRead()) return;
+    if (this.#window.quota >= IMMEDIATE_READ_QUOTA) {
+      this.#read();
+      return;
+    }
+    // Acks arrive in batches, so issue one read for all acks of this event-loop iteration.
+    this.#start = 'scheduled';
+    this.#deps.clock.setImmediate(() => {
+      this.#start = 'none';
+      if (this.#canRead()) this.#read();
+      else if (this.#flight?.window.isReserving) this.#offerCapacity();
+    });
+  }
+
+  /** Returns whether there is something to resend or read, and the client can accept it. */
+  #canRead(): boolean {
+    if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
+    const hasWork =
+      this.#resend.length === 0 ? !this.isDeferred && this.#nextUnread() !== undefined : this.#canResend();
+    return hasWork && this.#window.quota > 0;
+  }
+
+  #read(): void {
+    this.#reader ??= new ShardReader(this.#deps.reader, this);
+    this.#reader.start();
+  }
+
+  beforeReading(): Promise<void> | undefined {
+    const [first] = this.#resend;
+    if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
+    return this.#awaitedResend('session') ? undefined : this.#readAndResend(this.#link, first);
+  }
+
+  next(): UnreadRange | undefined {
+    if (!this.#canRead()) return undefined;
+    if (this.#resend.length === 0) return this.#nextUnread();
+    const awaited = this.#awaitedResend('session');
+    return awaited && this.#positions.nextUpTo(awaited);
+  }
+
   #nextUnread(): UnreadRange | undefined {
     return this.#limit === undefined ? this.#positions.next() : this.#positions.nextBelow(this.#limit);
   }
 
-  revoke(): void {
-    // Nothing to do: reads use the current subscriptions, and resends check permissions.
+  endOfRange(range: UnreadRange): number | undefined {
+    return this.#link === undefined ? undefined : this.#positions.endOfRange(range);
+  }
+
+  /**
+   * Handles a message read from the log. For an imported message, the read permission is checked here, because this
+   * broker never authorized a SUBSCRIBE for it.
+   */
+  offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
+    const link = this.#link;
+    const [first] = this.#resend;
+    if (link && first?.kind === 'subscription' && first.at.shard === at.shard && first.at.offset === at.offset) {
+      if (this.#canRead()) this.#resendFirst(link, first, message);
+      return this.#resend[0] === first ? 'refused' : 'taken';
+    }
+    if (this.#isBeyondLimit(at)) return 'refused';
+    const terms = this.#queuedGrant(message, at);
+    if (terms === undefined) return 'taken';
+    if (message.isExpiredAt(nowMs)) {
+      const isFinal = this.#discard(at);
+      const mayBeReceived = lowerQoS(message.qos, terms.qos) === 1 && this.#deps.mayHaveBeenSent(at);
+      recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: isFinal && !mayBeReceived });
+      return 'taken';
+    }
+    message.ageTo(nowMs);
+    const capacity = this.#precedesResend(at, 'session') ? this.#quota : this.capacity;
+    if (link === undefined || capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
+    if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
+    const outcome = this.#send(link, { message, terms, at, assignment: undefined });
+    if (outcome !== 'sent') this.#discard(at);
+    const { port } = link;
+    // sendPublish() has recorded the message of a suspended subscription.
+    if (outcome === 'withheld' && port.mayRead?.(message.topicName) === false && !port.isSuspended?.(message.topicName))
+      this.#deps.stats.onUnreadable(port, message.topicName, at);
+    return 'taken';
+  }
+
+  /** Returns the delivery options of an unread message, or undefined if it is not queued for this session. */
+  #queuedGrant(message: OutgoingMessage, at: StoredAt): SubscriptionGrant | undefined {
+    const terms = this.#flight?.inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
+    return terms !== undefined && (this.#isImported(at) || (terms.qos > 0 && message.qos > 0)) ? terms : undefined;
+  }
+
+  #isImported({ shard, offset }: StoredAt): boolean {
+    return shard === 0 && offset < (this.#deps.log.importedEnd ?? 0);
+  }
+
+  #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
+    const isAllowed = this.#deps.mayRead(port, topicName);
+    if (!isAllowed) this.#deps.stats.onRevoked(port.clientId, { client: port.clientId, topic: topicName });
+    return isAllowed;
+  }
+
+  /** Keeps a restart from reading and recording a discarded message again. Returns whether that is possible. */
+  #discard(at: StoredAt): boolean {
+    this.#deps.onProgress(at.shard); // no ack may follow
+    return this.#flight?.inflight.discard(at, WINDOWS_DISCARDED_MAX * this.#deps.options.inflightMax) ?? true;
+  }
+
+  moveTo(at: StoredAt): void {
+    this.#positions.moveTo(at);
+    // Progress is normally reported on an ack. Imported messages may have QoS 0 and get no ack, so report it here.
+    if (this.#positions.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
+  }
+
+  onIdle(): void {
+    if (this.#canRead())
+      this.#maybeRead(); // the client reconnected during the read
+    else this.#offerCapacity();
+  }
+
+  // Handshakes.
+
+  #send({ port }: DeliveryLink, sending: DurableSending): SendOutcome {
+    return sendPublish(port, sending, this.#deps.stats, this);
+  }
+
+  beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
+    assert(
+      this.#resend[0]?.isRestored ?? this.#resend.length === 0,
+      'resends must precede new messages [MQTT-4.6.0-1]',
+    );
+    const packetId = this.#window.begin(qos);
+    const kind = assignment?.kind ?? (at === undefined ? 'direct' : 'subscription');
+    const stage = qos === 1 ? 'sent' : 'unsent';
+    const attempt = this.#attemptOf({ at, assignment }, qos);
+    const { topicName } = message;
+    // One literal gives all kinds the same shape in V8. The compiler cannot see that `kind` agrees with the other fields.
+    const entry = {
+      packetId,
+      qos,
+      kind,
+      at,
+      message: kind === 'subscription' ? undefined : message,
+      topicName,
+      terms,
+      assignment,
+      stage,
+      attempt,
+      step: 'fine',
+    } as Inflight;
+    this.#inflight.add(entry);
+    const link = this.#link;
+    assert(link, 'a handshake requires a connection');
+    if (this.#inflight.enqueue(entry, frame) === 'later') {
+      link.port.writeBuffer.expect(frame);
+      link.port.lineUp ??= (next) => {
+        for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
+      };
+      return 0; // queued without a topic alias, which could be overtaken
+    }
+    if (attempt === 'first') return packetId;
+    write(link, entry, frame);
+    return 0;
+  }
+
+  /**
+   * Returns whether a crashed broker may already have sent the message. A non-shared QoS 2 message always counts as a
+   * first attempt, because an earlier send would be recorded in the session log.
+   */
+  #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
+    const isKnown = assignment === undefined ? qos === 2 : assignment.kind === 'group';
+    return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
+  }
+
+  #onPacketIdStored(): void {
+    const link = this.#link;
+    if (link !== undefined) {
+      for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
+      if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
+    }
+    if (link === undefined) this.#flight?.inflight.endMonitoring();
+    if (this.#resend.length > 0) this.#maybeRead();
   }
 
   onPuback(packetId: number, reason: ReasonCode, text?: string): void {
@@ -699,6 +664,10 @@ export class PersistentSessionDelivery
     port.disconnect(ReasonCode.quotaExceeded, 'client', text);
   }
 
+  #onReleased({ packetId }: Inflight): void {
+    if (this.#link !== undefined) sendPubrel(this.#link, packetId);
+  }
+
   onPubcomp(packetId: number): void {
     const effect = this.#link && this.#window.pubcomp(packetId, this.#link);
     if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
@@ -708,30 +677,6 @@ export class PersistentSessionDelivery
     const entry = this.#inflight.get(packetId);
     if (entry !== undefined) this.#inflight.complete(entry);
     this.#settled(packetId, reason, text);
-  }
-
-  onWritable(): void {
-    this.#maybeRead();
-    this.#offerCapacity();
-  }
-
-  /** Retained messages may be due although the send window is full. */
-  #offerCapacity(): void {
-    if (this.#link !== undefined) this.#deps.onCapacity();
-  }
-
-  #onPacketIdStored(): void {
-    const link = this.#link;
-    if (link !== undefined) {
-      for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
-      if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
-    }
-    if (link === undefined) this.#flight?.inflight.endMonitoring();
-    if (this.#resend.length > 0) this.#maybeRead();
-  }
-
-  #onReleased({ packetId }: Inflight): void {
-    if (this.#link !== undefined) sendPubrel(this.#link, packetId);
   }
 
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
@@ -748,85 +693,7 @@ export class PersistentSessionDelivery
     this.#deps.onCapacity();
   }
 
-  #send({ port }: DeliveryLink, sending: DurableSending): SendOutcome {
-    return sendPublish(port, sending, this.#deps.stats, this);
-  }
-
-  beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
-    assert(
-      this.#resend[0]?.isRestored ?? this.#resend.length === 0,
-      'resends must precede new messages [MQTT-4.6.0-1]',
-    );
-    const packetId = this.#window.begin(qos);
-    const kind = assignment?.kind ?? (at === undefined ? 'direct' : 'subscription');
-    const stage = qos === 1 ? 'sent' : 'unsent';
-    const attempt = this.#attemptOf({ at, assignment }, qos);
-    const { topicName } = message;
-    // One literal gives all kinds the same shape in V8. The compiler cannot see that `kind` agrees with the other fields.
-    const entry = {
-      packetId,
-      qos,
-      kind,
-      at,
-      message: kind === 'subscription' ? undefined : message,
-      topicName,
-      terms,
-      assignment,
-      stage,
-      attempt,
-      step: 'fine',
-    } as Inflight;
-    this.#inflight.add(entry);
-    const link = this.#link;
-    assert(link, 'a handshake requires a connection');
-    if (this.#inflight.enqueue(entry, frame) === 'later') {
-      link.port.writeBuffer.expect(frame);
-      link.port.lineUp ??= (next) => {
-        for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
-      };
-      return 0; // queued without a topic alias, which could be overtaken
-    }
-    if (attempt === 'first') return packetId;
-    write(link, entry, frame);
-    return 0;
-  }
-
-  /**
-   * Returns whether a crashed broker may already have sent the message. A non-shared QoS 2 message always counts as a
-   * first attempt, because an earlier send would be recorded in the session log.
-   */
-  #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
-    const isKnown = assignment === undefined ? qos === 2 : assignment.kind === 'group';
-    return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
-  }
-
-  #maybeRead(): void {
-    if (this.#start === 'scheduled' || this.#reader?.isReading === true || !this.#canRead()) return;
-    if (this.#window.quota >= IMMEDIATE_READ_QUOTA) {
-      this.#read();
-      return;
-    }
-    // Acks arrive in batches, so issue one read for all acks of this event-loop iteration.
-    this.#start = 'scheduled';
-    this.#deps.clock.setImmediate(() => {
-      this.#start = 'none';
-      if (this.#canRead()) this.#read();
-      else if (this.#flight?.window.isReserving) this.#offerCapacity();
-    });
-  }
-
-  #read(): void {
-    this.#reader ??= new ShardReader(this.#deps.reader, this);
-    this.#reader.start();
-  }
-
-  /** Returns whether there is something to resend or read, and the client can accept it. */
-  #canRead(): boolean {
-    if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
-    const hasWork =
-      this.#resend.length === 0 ? !this.isDeferred && this.#nextUnread() !== undefined : this.#canResend();
-    return hasWork && this.#window.quota > 0;
-  }
+  // Resends.
 
   /** Returns whether the next resend can be sent, or the messages before it can be read. */
   #canResend(): boolean {
@@ -836,39 +703,26 @@ export class PersistentSessionDelivery
     return this.#resend[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#awaitedResend('replay');
   }
 
-  beforeReading(): Promise<void> | undefined {
+  /** Returns the position of the next resend, if it waits for this reader. */
+  #awaitedResend(reader: Reader): StoredAt | undefined {
     const [first] = this.#resend;
-    if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
-    return this.#awaitedResend('session') ? undefined : this.#readAndResend(this.#link, first);
+    // A replay resumes behind its restored QoS 1 messages, so only its QoS 2 messages wait for it.
+    const kind = reader === 'session' ? 'subscription' : 'restoredAssignment';
+    if (first?.at === undefined || first.kind !== kind || !awaitsResend(first)) return undefined;
+    if (this.inflight === LARGEST_PACKET_ID || this.isDeferred) return undefined; // the reader could not send
+    if (reader === 'replay') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
+    return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
   }
 
-  next(): UnreadRange | undefined {
-    if (!this.#canRead()) return undefined;
-    if (this.#resend.length === 0) return this.#nextUnread();
-    const awaited = this.#awaitedResend('session');
-    return awaited && this.#positions.nextUpTo(awaited);
+  #precedesResend({ shard, offset }: StoredAt, reader: Reader): boolean {
+    const next = this.#awaitedResend(reader);
+    if (next === undefined) return false;
+    return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
   }
 
-  endOfRange(range: UnreadRange): number | undefined {
-    return this.#link === undefined ? undefined : this.#positions.endOfRange(range);
-  }
-
-  moveTo(at: StoredAt): void {
-    this.#positions.moveTo(at);
-    // Progress is normally reported on an ack. Imported messages may have QoS 0 and get no ack, so report it here.
-    if (this.#positions.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
-  }
-
-  onIdle(): void {
-    if (this.#canRead())
-      this.#maybeRead(); // the client reconnected during the read
-    else this.#offerCapacity();
-  }
-
-  #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
-    const isAllowed = this.#deps.mayRead(port, topicName);
-    if (!isAllowed) this.#deps.stats.onRevoked(port.clientId, { client: port.clientId, topic: topicName });
-    return isAllowed;
+  /** Called when a replay has advanced or ended, for which a resend may have waited. */
+  onReplayMoved(): void {
+    if (this.#resend.length > 0) this.#maybeRead();
   }
 
   async #readAndResend(link: DeliveryLink, entry: Inflight): Promise<void> {
@@ -921,23 +775,6 @@ export class PersistentSessionDelivery
     this.#repeatRetained(link, entry);
   }
 
-  /** Keeps a resent message in memory if its rejection would need a dead letter. Its group no longer awaits it. */
-  #monitorResend(entry: Readonly<DeadLetterCandidate>, message: OutgoingMessage, terms: SubscriptionGrant): void {
-    const { at, monitoring, monitored } = entry;
-    const resent: GroupAssignment = { kind: 'group', owner: NO_OWNER, message, terms, at, monitoring };
-    if (monitored !== undefined || !this.#deps.deadLetterWriter(resent)) return;
-    message.own();
-    this.#inflight.monitor(entry, resent);
-  }
-
-  #repeatRetained({ port }: DeliveryLink, { followedBy }: Inflight): void {
-    if (followedBy === undefined) return;
-    const nowMs = expiryNow(this.#deps.clock, followedBy.message);
-    if (followedBy.message.isExpiredAt(nowMs)) return;
-    followedBy.message.ageTo(nowMs);
-    sendPublish(port, followedBy, this.#deps.stats);
-  }
-
   /**
    * Rebuilds a message that was sent before a restart, using the current subscriptions. An in-flight message is resent
    * even if its subscription was removed [MQTT-3.10.4-3], and at QoS 2 even if it has expired. [MQTT-4.3.3-7]
@@ -960,6 +797,23 @@ export class PersistentSessionDelivery
     return kind === 'subscription' ? this.#deps.grantFor(message, at) : undefined;
   }
 
+  /** Keeps a resent message in memory if its rejection would need a dead letter. Its group no longer awaits it. */
+  #monitorResend(entry: Readonly<DeadLetterCandidate>, message: OutgoingMessage, terms: SubscriptionGrant): void {
+    const { at, monitoring, monitored } = entry;
+    const resent: GroupAssignment = { kind: 'group', owner: NO_OWNER, message, terms, at, monitoring };
+    if (monitored !== undefined || !this.#deps.deadLetterWriter(resent)) return;
+    message.own();
+    this.#inflight.monitor(entry, resent);
+  }
+
+  #repeatRetained({ port }: DeliveryLink, { followedBy }: Inflight): void {
+    if (followedBy === undefined) return;
+    const nowMs = expiryNow(this.#deps.clock, followedBy.message);
+    if (followedBy.message.isExpiredAt(nowMs)) return;
+    followedBy.message.ageTo(nowMs);
+    sendPublish(port, followedBy, this.#deps.stats);
+  }
+
   /**
    * Abandons an in-flight message that cannot be resent. At QoS 2, the client may have received it and would treat the
    * next message with that packet id as a duplicate. So the broker sends PUBREL as if PUBREC had arrived.
@@ -976,53 +830,219 @@ export class PersistentSessionDelivery
     }
   }
 
+  // Cursors, and changes to the backlog.
+
+  get consumer(): string {
+    return this.#deps.consumer;
+  }
+
+  get queue(): string {
+    return this.#deps.clientId;
+  }
+
+  get generation(): number | undefined {
+    return this.#deps.generation();
+  }
+
+  get ownsAllShards(): boolean {
+    return true;
+  }
+
+  /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
+  cursors(): number[] {
+    const lowest = this.#positions.lowest();
+    this.#flight?.inflight.lower(lowest, 'subscription');
+    return lowest;
+  }
+
+  /** Like cursors(), but ignores the messages in flight. */
+  firstUnread(): number[] {
+    return this.#positions.lowest();
+  }
+
+  needed(): number[] {
+    const lowest = this.cursors();
+    // The session log refers to these offsets.
+    this.#flight?.inflight.lower(lowest, 'group');
+    this.#flight?.inflight.lower(lowest, 'restoredAssignment');
+    return lowest;
+  }
+
+  committed(cursors: readonly number[]): void {
+    this.#flight?.inflight.committed(cursors);
+    this.#releaseIdleFlight();
+  }
+
+  /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
+  offlineSince(shard: number): number | undefined {
+    return this.#positions.offlineSince(shard);
+  }
+
+  /** Returns the unacknowledged ranges that the session tracks itself, rather than through the offline index. */
+  unindexedRanges(): RangesByShard {
+    const unread = [...this.#positions.unindexedRanges()];
+    const inflight = this.#flight?.inflight.ownRanges() ?? [];
+    return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
+  }
+
+  /** Filters the given positions. A position is kept if the client still has unacknowledged messages below it. */
+  waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+    const cursors = this.cursors();
+    return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
+  }
+
   /**
-   * Handles a message read from the log. For an imported message, the read permission is checked here, because this
-   * broker never authorized a SUBSCRIBE for it.
+   * Makes the session read every record below these offsets. This is needed after a subscription is downgraded to QoS
+   * 0, because the offline index covers only current QoS 1 and 2 subscriptions.
    */
-  offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
-    const link = this.#link;
-    const [first] = this.#resend;
-    if (link && first?.kind === 'subscription' && first.at.shard === at.shard && first.at.offset === at.offset) {
-      if (this.#canRead()) this.#resendFirst(link, first, message);
-      return this.#resend[0] === first ? 'refused' : 'taken';
-    }
-    if (this.#isBeyondLimit(at)) return 'refused';
-    const terms = this.#queuedGrant(message, at);
-    if (terms === undefined) return 'taken';
-    if (message.isExpiredAt(nowMs)) {
-      const isFinal = this.#discard(at);
-      const mayBeReceived = lowerQoS(message.qos, terms.qos) === 1 && this.#deps.mayHaveBeenSent(at);
-      recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: isFinal && !mayBeReceived });
-      return 'taken';
-    }
-    message.ageTo(nowMs);
-    const capacity = this.#precedesResend(at, 'session') ? this.#quota : this.capacity;
-    if (link === undefined || capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
-    if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
-    const outcome = this.#send(link, { message, terms, at, assignment: undefined });
-    if (outcome !== 'sent') this.#discard(at);
-    const { port } = link;
-    // sendPublish() has recorded the message of a suspended subscription.
-    if (outcome === 'withheld' && port.mayRead?.(message.topicName) === false && !port.isSuspended?.(message.topicName))
-      this.#deps.stats.onUnreadable(port, message.topicName, at);
-    return 'taken';
+  readBelow(offsets: ReadonlyMap<number, number>): void {
+    this.#positions.readBelow(offsets);
   }
 
-  /** Keeps a restart from reading and recording a discarded message again. Returns whether that is possible. */
-  #discard(at: StoredAt): boolean {
-    this.#deps.onProgress(at.shard); // no ack may follow
-    return this.#flight?.inflight.discard(at, WINDOWS_DISCARDED_MAX * this.#deps.options.inflightMax) ?? true;
+  /** Queues everything from this position on again. The client must be offline, and no log step may be pending. */
+  rewind(from: StoredAt): void {
+    assert(this.#link === undefined, 'a rewound session must be disconnected');
+    this.#positions.rewind(from);
+    this.#flight?.inflight.rewind(from);
   }
 
-  /** Returns the delivery options of an unread message, or undefined if it is not queued for this session. */
-  #queuedGrant(message: OutgoingMessage, at: StoredAt): SubscriptionGrant | undefined {
-    const terms = this.#flight?.inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
-    return terms !== undefined && (this.#isImported(at) || (terms.qos > 0 && message.qos > 0)) ? terms : undefined;
+  /**
+   * Removes the messages below these offsets from the backlog, because the log no longer has them. That needs no commit
+   * of the cursor: a restored session never starts before the log does.
+   */
+  dropBelow(offsets: readonly number[]): void {
+    this.#positions.dropBelow(offsets);
+    for (const entry of this.unacknowledged())
+      if (entry.at && entry.at.offset < (offsets[entry.at.shard] ?? 0)) this.#inflight.markDropped(entry);
   }
 
-  #isImported({ shard, offset }: StoredAt): boolean {
-    return shard === 0 && offset < (this.#deps.log.importedEnd ?? 0);
+  dropAll(): void {
+    this.#positions.dropBelow(this.#deps.log.ends());
+    for (const entry of this.unacknowledged()) this.#inflight.markDropped(entry);
+  }
+
+  // The state that a restart or a migration needs.
+
+  get nextPacketId(): number {
+    return this.#flight?.inflight.nextPacketId ?? this.#nextPacketId;
+  }
+
+  /** Whether a restored session needs more than `nextPacketId` to continue with the same range of ids. */
+  get holdsPacketIds(): boolean {
+    return this.#flight?.inflight.holdsPacketIds === true;
+  }
+
+  /** The packet id with which the session must continue after a crash. */
+  get nextRangeStart(): number {
+    return nextRangeStart(this.nextPacketId, this.#deps.options.inflightMax);
+  }
+
+  /** Whether the session log has the current stage of every QoS 2 message. */
+  get isLogged(): boolean {
+    for (const { stage } of this.#flight?.inflight.values() ?? [])
+      if (stage === 'unsent' || stage === 'releasing') return false;
+    return true;
+  }
+
+  /** Whether a replay is waiting for the session log to record a message before it can advance. */
+  get holdsReplays(): boolean {
+    for (const { kind, stage, step } of this.#flight?.inflight.values() ?? [])
+      if (kind === 'replay' && stage === 'unsent' && step === 'fine') return true;
+    return false;
+  }
+
+  /** Only the messages of a larger window, before the setting was lowered, can exceed the limit. */
+  get canSaveInflight(): boolean {
+    return this.inflight <= rangeSizeFor(this.#deps.options.inflightMax);
+  }
+
+  saveInflight(): SavedInflight | undefined {
+    assert(this.#link === undefined, 'a saved session must be disconnected');
+    return this.canSaveInflight ? (this.#flight ?? this.#begin()).inflight.save(this.firstUnread()) : undefined;
+  }
+
+  /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
+  unackedRanges(): readonly UnreadRange[] {
+    assert(this.#link === undefined, 'a migrating session must be disconnected');
+    const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
+    return [...byShard].flatMap(([shard, ranges]) => {
+      ranges.coalesce(RANGES_MOVED_MAX);
+      return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
+    });
+  }
+
+  /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
+  sentBelow(): number[] {
+    const below: number[] = [];
+    for (const { qos, kind, at } of this.#flight?.inflight.values() ?? [])
+      if (qos === 1 && kind === 'subscription') below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
+    return Array.from(below, (offset) => offset ?? 0);
+  }
+
+  /** Returns the QoS 2 deliveries for a session log snapshot. */
+  qos2Snapshot(): Iterable<QoS2SnapshotEntry> {
+    return this.#flight?.inflight.qos2Snapshot() ?? [];
+  }
+
+  /** Yields the positions of all stored messages whose handshake is incomplete, including those of share groups. */
+  *inflightPositions(): Generator<StoredAt> {
+    for (const { at } of this.#flight?.inflight.values() ?? []) if (at !== undefined) yield at;
+  }
+
+  /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
+  resentOffsets(shard: number): ReadonlySet<number> {
+    return new Set(this.#flight?.inflight.restoredAssignments(shard));
+  }
+
+  /** See DurableInflight. */
+  resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
+    return this.#flight?.inflight.resumeReplay(subscription, replay, terms);
+  }
+
+  /** Records that the next recovery must forget what the replays have sent. Resolves with whether that is stored. */
+  logReplaysChanged(): Promise<boolean> {
+    const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION } as const;
+    return new Promise((resolve) => {
+      const then = () => resolve(true);
+      const failed = () => resolve(false);
+      this.#deps.logStep(step, { then, failed });
+    });
+  }
+
+  // Status.
+
+  get inflight(): number {
+    return this.#flight === undefined ? 0 : this.#flight.inflight.size;
+  }
+
+  get waiting(): SessionDelivery['waiting'] {
+    return { messages: this.#positions.waiting(this.#deps.reader.counter), isFull: false };
+  }
+
+  oldestWaiting(): Promise<number | undefined> {
+    const inflight: number[] = []; // sparse: the lowest offset by shard
+    this.#flight?.inflight.lower(inflight, 'subscription');
+    const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#positions.firstWaiting()];
+    return oldestPublishTime(places, this.#deps, this.consumer);
+  }
+
+  contents(): QueueContents {
+    const inflight = this.#unreceived().map(({ message, at, terms, qos }) => ({ message, at, terms, qos }));
+    const grantFor = (message: OutgoingMessage, at: StoredAt) => this.#queuedGrant(message, at);
+    const unread = groupByShard(this.#positions.unreadRanges());
+    return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
+  }
+
+  /** Returns the in-flight messages of the session's backlog. A share group takes back its QoS 1 messages. */
+  unacknowledged(): readonly Inflight[] {
+    if (this.#flight === undefined) return NOTHING_TO_RESEND;
+    return this.#unreceived().filter(
+      ({ isDropped, qos, assignment }) => !isDropped && (qos === 2 || assignment?.kind !== 'group'),
+    );
+  }
+
+  #unreceived(): Inflight[] {
+    return [...(this.#flight?.inflight.values() ?? [])].filter(isUnreceived);
   }
 }
 
