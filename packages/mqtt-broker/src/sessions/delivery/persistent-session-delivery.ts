@@ -5,6 +5,11 @@
 // the session records the offset and reads the message from the log later. While the client is offline, offsets are
 // recorded per filter (offline-index.ts).
 //
+// The delivery is in one of three states:
+//   - Offline: there is no `#link`, and nothing is sent. detach() leads here from both other states.
+//   - Resending: start() has found messages in flight, and `#resend` lists those that are still to be sent again.
+//   - Sending: `#resend` is empty, so new messages are sent, live or from the log. This lasts until detach().
+//
 // Invariants:
 //   - Every matching stored message is in flight, acknowledged or unread. The committed cursor is the lowest in-flight
 //     or unread offset.
@@ -153,10 +158,11 @@ export class PersistentSessionDelivery
   readonly #positions: UnreadOffsetTracker;
   /** Undefined while the client is offline. */
   #link: DeliveryLink | undefined;
+  /** The in-flight messages that this connection has yet to be sent again, in order. */
   #resend: Inflight[] = NOTHING_TO_RESEND;
   /** Created on the first read. */
   #reader: ShardReader | undefined;
-  #start: 'none' | 'scheduled' = 'none';
+  #isReadScheduled = false;
   /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
   isDeferred = false;
   /** Later messages stay in the log, because retained messages precede them. */
@@ -263,12 +269,13 @@ export class PersistentSessionDelivery
 
   #releaseIdleFlight(): void {
     if (this.#link !== undefined || !this.#flight?.inflight.isEmpty) return;
+    assert(!this.#isResending, 'an offline session must not be resending');
     this.#nextPacketId = this.nextPacketId;
     this.#flight = undefined;
   }
 
   get capacity(): number {
-    return this.#resend.length > 0 ? 0 : this.#quota;
+    return this.#isResending ? 0 : this.#quota;
   }
 
   get #quota(): number {
@@ -276,7 +283,7 @@ export class PersistentSessionDelivery
   }
 
   get assignmentCapacity(): number {
-    return this.#resend.length > 0 ? 0 : this.assignmentQuota;
+    return this.#isResending ? 0 : this.assignmentQuota;
   }
 
   /** Like `assignmentCapacity`, regardless of pending resends. */
@@ -288,7 +295,7 @@ export class PersistentSessionDelivery
 
   /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
   replayCapacity(at: StoredAt): number {
-    return this.#resend.length === 0 || this.#precedesResend(at, 'replay') ? this.assignmentQuota : 0;
+    return !this.#isResending || this.#precedesResend(at, 'replay') ? this.assignmentQuota : 0;
   }
 
   onWritable(): void {
@@ -353,14 +360,14 @@ export class PersistentSessionDelivery
 
   deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
     const link = this.#link;
-    if (link === undefined || link.port.isLeaving || this.#resend.length > 0) return 'refused';
+    if (link === undefined || link.port.isLeaving || this.#isResending) return 'refused';
     const send = () => {
       message.own();
       this.#send(link, { message, terms, at: undefined, assignment: undefined });
     };
     if (this.#window.useReserved(send)) return 'taken';
     // The rest of the quota is the turn of the messages that are being read.
-    const isReading = this.#start === 'scheduled' || this.#reader?.isReading === true;
+    const isReading = this.#isReadScheduled || this.#reader?.isReading === true;
     if (this.capacity === 0 || (isReading && this.#window.isReserving)) return 'refused';
     send();
     return 'taken';
@@ -374,7 +381,7 @@ export class PersistentSessionDelivery
   setRetainedWaiting(isWaiting: boolean): void {
     if (this.#link === undefined) return;
     // Resends precede retained messages, so they need the whole window.
-    if (isWaiting && this.#resend.length === 0) this.#window.reserveForRetained();
+    if (isWaiting && !this.#isResending) this.#window.reserveForRetained();
     else if (this.#flight?.window.endReservation()) this.onWritable();
   }
 
@@ -389,7 +396,7 @@ export class PersistentSessionDelivery
   }
 
   hasSent(end: QueueEnd): boolean {
-    return this.#resend.length === 0 && !this.#positions.isOffline && this.#positions.nextBelow(end) === undefined;
+    return !this.#isResending && !this.#positions.isOffline && this.#positions.nextBelow(end) === undefined;
   }
 
   unsentTopics(): { resends: (string | undefined)[] } {
@@ -411,21 +418,21 @@ export class PersistentSessionDelivery
   }
 
   #isBeyondLimit({ shard, offset }: StoredAt): boolean {
-    return this.#limit !== undefined && this.#resend.length === 0 && offset >= (this.#limit[shard] ?? 0);
+    return this.#limit !== undefined && !this.#isResending && offset >= (this.#limit[shard] ?? 0);
   }
 
   // Reading the log.
 
   #maybeRead(): void {
-    if (this.#start === 'scheduled' || this.#reader?.isReading === true || !this.#canRead()) return;
+    if (this.#isReadScheduled || this.#reader?.isReading === true || !this.#canRead()) return;
     if (this.#window.quota >= IMMEDIATE_READ_QUOTA) {
       this.#read();
       return;
     }
     // Acks arrive in batches, so issue one read for all acks of this event-loop iteration.
-    this.#start = 'scheduled';
+    this.#isReadScheduled = true;
     this.#deps.clock.setImmediate(() => {
-      this.#start = 'none';
+      this.#isReadScheduled = false;
       if (this.#canRead()) this.#read();
       else if (this.#flight?.window.isReserving) this.#offerCapacity();
     });
@@ -434,8 +441,7 @@ export class PersistentSessionDelivery
   /** Returns whether there is something to resend or read, and the client can accept it. */
   #canRead(): boolean {
     if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
-    const hasWork =
-      this.#resend.length === 0 ? !this.isDeferred && this.#nextUnread() !== undefined : this.#canResend();
+    const hasWork = this.#isResending ? this.#canResend() : !this.isDeferred && this.#nextUnread() !== undefined;
     return hasWork && this.#window.quota > 0;
   }
 
@@ -452,7 +458,7 @@ export class PersistentSessionDelivery
 
   next(): UnreadRange | undefined {
     if (!this.#canRead()) return undefined;
-    if (this.#resend.length === 0) return this.#nextUnread();
+    if (!this.#isResending) return this.#nextUnread();
     const awaited = this.#awaitedResend('session');
     return awaited && this.#positions.nextUpTo(awaited);
   }
@@ -539,10 +545,7 @@ export class PersistentSessionDelivery
   }
 
   beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
-    assert(
-      this.#resend[0]?.isRestored ?? this.#resend.length === 0,
-      'resends must precede new messages [MQTT-4.6.0-1]',
-    );
+    assert(this.#resend[0]?.isRestored ?? !this.#isResending, 'resends must precede new messages [MQTT-4.6.0-1]');
     const packetId = this.#window.begin(qos);
     const kind = assignment?.kind ?? (at === undefined ? 'direct' : 'subscription');
     const stage = qos === 1 ? 'sent' : 'unsent';
@@ -593,7 +596,7 @@ export class PersistentSessionDelivery
       if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
     }
     if (link === undefined) this.#flight?.inflight.endMonitoring();
-    if (this.#resend.length > 0) this.#maybeRead();
+    if (this.#isResending) this.#maybeRead();
   }
 
   onPuback(packetId: number, reason: ReasonCode, text?: string): void {
@@ -689,11 +692,15 @@ export class PersistentSessionDelivery
     if (owner) owner.settled(entry?.at, rejectionOf(reason, text));
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
-    if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();
+    if (this.#positions.hasUnread || this.#isResending) this.#maybeRead();
     this.#deps.onCapacity();
   }
 
   // Resends.
+
+  get #isResending(): boolean {
+    return this.#resend.length > 0;
+  }
 
   /** Returns whether the next resend can be sent, or the messages before it can be read. */
   #canResend(): boolean {
@@ -722,7 +729,7 @@ export class PersistentSessionDelivery
 
   /** Called when a replay has advanced or ended, for which a resend may have waited. */
   onReplayMoved(): void {
-    if (this.#resend.length > 0) this.#maybeRead();
+    if (this.#isResending) this.#maybeRead();
   }
 
   async #readAndResend(link: DeliveryLink, entry: Inflight): Promise<void> {
@@ -732,6 +739,8 @@ export class PersistentSessionDelivery
 
   /** The entry stays first in the list if the socket has no memory for it. */
   #resendFirst(link: DeliveryLink, entry: Inflight, read: OutgoingMessage | 'deleted' | undefined): void {
+    assert(this.#link === link, 'a resend must use the current connection');
+    assert(this.#resend[0] === entry, 'messages must be resent in their original order [MQTT-4.6.0-1]');
     const { at, packetId, qos } = entry;
     const found = read === 'deleted' ? undefined : read;
     if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
