@@ -1,10 +1,9 @@
-// The subscriptions of this broker's sessions. Keeps each session, the subscription index and the filters that the
-// peers know in agreement. Every change takes effect in memory at once. Storing it and answering the client are left to
-// the caller (subscribe-handler.ts).
+// The subscriptions of this broker's sessions. Each change is made at once to the session, the subscription index and
+// the filters that are announced to the peers. The caller stores it, and answers the client (subscribe-handler.ts).
 //
 // A subscription that a session holds is in one of three states:
-//   - Pending: it is announced to the peers, but is not in the index, so it receives nothing. Only a new subscription of
-//     a persistent session in a cluster starts so. It becomes active when storage has named the log ends, and is
+//   - Pending: it is announced, but is not in the index, so it receives nothing. Only a new QoS 1 or 2 subscription of a
+//     persistent session in a cluster starts in this state. It becomes active when storage has named the log ends, and is
 //     withdrawn if that times out (pending-starts.ts).
 //   - Active: it is in the index, so messages match it. A replay reads its stream instead.
 //   - Suspended: it has lost its permission. It stays in the index, but its messages are denied until the rules allow it
@@ -121,14 +120,18 @@ export class ActiveSubscriptions {
   }
 
   /**
-   * Adds a subscription, or replaces the previous one to its filter. When this returns, it is active or, if `mayWait`
-   * allows that, pending. Resolves when it is confirmed: the peers know its filter, and the cursor of its share group or
-   * replay is stored. Errors: StorageError, STREAM_NOT_KEPT.
+   * Adds a subscription, or replaces the previous one to its filter. It is active or pending when this returns.
+   * Resolves when it is confirmed: the peers know its filter, and the cursor of its share group or replay is stored.
+   * Errors: StorageError, STREAM_NOT_KEPT.
    */
-  add(session: Session, subscription: NewSubscription, { mayWait }: { readonly mayWait: boolean }): Promise<void> {
+  add(
+    session: Session,
+    subscription: NewSubscription,
+    { mayBePending }: { readonly mayBePending: boolean },
+  ): Promise<void> {
     const { target, record, before } = subscription;
     if (before !== undefined) this.endSuspension(session, before.record.topicFilter);
-    else if (mayWait && startsAtLogEnds(session, subscription))
+    else if (mayBePending && startsAtLogEnds(session, subscription))
       this.#deps.pendingStarts.add(session, target.filter, (outcome) =>
         this.#endPending(session, subscription, outcome),
       );
@@ -461,8 +464,8 @@ export class ActiveSubscriptions {
   }
 
   /**
-   * Reacquires an exclusive filter, for example after a network partition. Ends the subscription if another client
-   * acquired it first.
+   * Reacquires an exclusive filter, for example after a network partition. If another client acquired it first,
+   * ends the subscription and stores that, because no caller waits for the outcome.
    */
   async #reacquire(session: Session, topicFilter: string, filter: string): Promise<void> {
     const { exclusive, logger } = this.#deps;

@@ -1,14 +1,14 @@
 // Handles the packets SUBSCRIBE and UNSUBSCRIBE. The subscriptions themselves are in active-subscriptions.ts.
 //
 // A SUBSCRIBE takes these steps:
-//   1. Add. Each filter is granted or refused (subscription-granter.ts). A granted one is active at once, or pending
-//      until storage has named the log ends. The client's next PUBLISH waits for a pending one, so a client that
-//      publishes right after its SUBSCRIBE receives its own message and any response.
+//   1. Add. Each filter is granted or refused (subscription-granter.ts). A granted subscription is active at once, before
+//      it is stored, unless it is pending until storage has named the log ends. The client's next PUBLISH waits for that,
+//      so a client that publishes right after its SUBSCRIBE receives its own message and any response.
 //   2. Store. A persistent session's subscriptions are written to the metadata. For any session, the peers confirm the
-//      filters, and share groups and replays store their cursors. The step ends when no subscription is pending.
+//      filters, and share groups and replays store their cursors. The step also waits for the pending subscriptions.
 //   3. Roll back, if step 2 has failed or timed out. The session gets its previous subscriptions back.
-//   4. Acknowledge. SUBACK has a failure code for each filter that was refused or rolled back. If a pending
-//      subscription has timed out, the connection is closed instead.
+//   4. Acknowledge. SUBACK has a failure code for each filter that was refused or rolled back. The connection is closed
+//      instead if a pending subscription has timed out, or after a rollback in MQTT 3.1, which has no failure code.
 //   5. Deliver what must follow SUBACK: replays, the backlog of share groups, and the retained messages, which reflect
 //      everything published before the subscription became active.
 //
@@ -185,7 +185,7 @@ export class SubscribeHandler {
         continue;
       }
       // Without a SUBACK, nobody could wait for a pending subscription.
-      const confirmation = subscriptions.add(session, decision, { mayWait: !isAutomatic });
+      const confirmation = subscriptions.add(session, decision, { mayBePending: !isAutomatic });
       confirmation.catch(() => {}); // reported by #store()
       codes.push(decision.record.qos);
       granted.push(decision);
