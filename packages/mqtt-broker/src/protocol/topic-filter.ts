@@ -26,8 +26,8 @@ export interface InvalidTopic {
   readonly reasonCode: ReasonCode;
   readonly why: string;
   readonly clause: string;
-  /** Set if the topic is well-formed but exceeds the length or level limit. */
-  readonly limit?: 'reached';
+  /** True if the topic is well-formed but exceeds the length or level limit. */
+  readonly exceedsLimit?: boolean;
 }
 
 const SHARE = '$share/';
@@ -87,7 +87,10 @@ function isPrefixed(filter: string): boolean {
 function checkFilter(filter: string, limits: TopicLimits): InvalidTopic | undefined {
   if (filter === '') return invalidFilter('the filter is empty', 'MQTT-4.7.3-1');
   if (isTooLong(filter, limits))
-    return { ...invalidFilter(`the filter is longer than ${limits.bytesMax} bytes`, 'MQTT-4.7.3-3'), limit: 'reached' };
+    return {
+      ...invalidFilter(`the filter is longer than ${limits.bytesMax} bytes`, 'MQTT-4.7.3-3'),
+      exceedsLimit: true,
+    };
   let levels = 1;
   for (let i = 0; i < filter.length; i++) {
     const unit = filter.charCodeAt(i);
@@ -98,7 +101,7 @@ function checkFilter(filter: string, limits: TopicLimits): InvalidTopic | undefi
     } else if (unit === PLUS && !fillsLevel(filter, i)) return invalidFilter('+ does not fill a level', 'MQTT-4.7.1-2');
   }
   if (levels > limits.levelsMax)
-    return { ...invalidFilter(`the filter has more than ${limits.levelsMax} levels`, 'limit'), limit: 'reached' };
+    return { ...invalidFilter(`the filter has more than ${limits.levelsMax} levels`, 'limit'), exceedsLimit: true };
   return undefined;
 }
 

@@ -234,7 +234,7 @@ export class ActiveSubscriptions {
       await withSubackTimeout(this.#deps.clock, [confirmed]);
       const held = session.subscriptions.get(record.topicFilter);
       // The rolled-back subscription may have stopped the sending of retained messages, so restart it.
-      if (held?.record.retained === 'owed') this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
+      if (held?.record.isRetainedOwed) this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
     } catch (error) {
       this.#deps.logger.error(
         { ...fields, error: errorMessage(error) },

@@ -112,7 +112,7 @@ export class RetainedOnSubscribe {
 
   /** Returns a subscription's record for a handover, marked if retained messages are pending. */
   recordForHandover(record: SubscriptionRecord): SubscriptionRecord {
-    return this.#resolving.has(record) ? { ...record, retained: 'owed' } : record;
+    return this.#resolving.has(record) ? { ...record, isRetainedOwed: true } : record;
   }
 
   /** Returns the subscription for which retained messages must be read, if any. */
@@ -121,7 +121,7 @@ export class RetainedOnSubscribe {
     this.#resolving.delete(record);
     const held = subscriptionInEitherForm(session, record.topicFilter, target);
     if (held?.record.number !== record.number) return undefined; // unsubscribed meanwhile
-    const isPending = held.record.retained === 'owed';
+    const isPending = held.record.isRetainedOwed;
     // Most subscriptions match no retained message, and a read costs an event-loop iteration.
     if (!isPending && !retained.mayMatch(target.filter)) return undefined;
     // If a newer subscription to this filter requested the retained messages, they are sent for that subscription
@@ -159,7 +159,7 @@ export class RetainedOnSubscribe {
    */
   #markPending(session: Session, held: ActiveSubscription): ActiveSubscription {
     if (session.lifetime !== 'durable' || held.record.qos === 0) return held;
-    const pending = { record: { ...held.record, retained: 'owed' }, target: held.target } as const;
+    const pending = { record: { ...held.record, isRetainedOwed: true }, target: held.target } as const;
     session.hold(pending);
     void session.writeChanges(this.#deps.logger, 'subscriptions');
     return pending;

@@ -74,7 +74,7 @@ export class SubscriptionGranter {
     const { topicFilter, retainHandling } = request;
     const target = parseFilter(topicFilter, this.#deps.options);
     if (target.kind === 'invalid') {
-      if (target.limit === 'reached')
+      if (target.exceedsLimit)
         this.#deps.limitReporter.report('topic', { clientId: session.clientId, why: target.why });
       return target;
     }
@@ -146,7 +146,7 @@ export class SubscriptionGranter {
       identifier,
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
       earlier: isPlain ? earlierOf(session, known, qos, replays.endsBefore(session, target.filter, ends)) : undefined,
-      retained: isPending ? 'owed' : known?.retained,
+      isRetainedOwed: isPending || known?.isRetainedOwed === true,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
       requestedFilter,
     };

@@ -149,7 +149,7 @@ function recordsOf(
   const { imported, ends, epoch } = position;
   const beginnings = [imported?.ranges[0]?.[0] ?? at(ends, 0), ...ends.slice(1)];
   const times = { born: epoch, epoch, expirySeconds, offlineSinceMs: epoch };
-  const unused = { since: FROM_NOW_ON, earlier: undefined, retained: undefined };
+  const unused = { since: FROM_NOW_ON, earlier: undefined, isRetainedOwed: false };
   return {
     born: epoch,
     record: { ...times, beginnings, imported, username: undefined, will: undefined },

@@ -22,7 +22,7 @@ export class UndeliveredRetainedTracker {
 
   /** Called when all retained messages for a subscription were sent. */
   readonly onComplete = (session: Session, held: ActiveSubscription): void => {
-    if (held.record.retained !== 'owed') return;
+    if (!held.record.isRetainedOwed) return;
     if (this.#sent.get(session)?.push(held) === undefined) this.#sent.set(session, [held]);
     this.settle(session);
   };
@@ -46,11 +46,11 @@ export class UndeliveredRetainedTracker {
     this.#sent.delete(session);
     // Skip subscriptions that were removed or replaced.
     const paid = sent.filter(({ record }) => subscriptions.get(record.topicFilter)?.record === record);
-    for (const { record, target } of paid) session.hold({ record: { ...record, retained: undefined }, target });
+    for (const { record, target } of paid) session.hold({ record: { ...record, isRetainedOwed: false }, target });
     if (paid.length > 0) void session.writeChanges(this.#logger, 'subscriptions');
   }
 }
 
 export function pending({ subscriptions }: Session): ActiveSubscription[] {
-  return [...subscriptions.values()].filter(({ record }) => record.retained === 'owed');
+  return [...subscriptions.values()].filter(({ record }) => record.isRetainedOwed);
 }

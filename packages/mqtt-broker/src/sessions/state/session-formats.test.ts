@@ -107,7 +107,7 @@ describe('a session record', () => {
     identifier: fc.option(fc.integer({ min: 1, max: 268_435_455 }), { nil: undefined }),
     since: places,
     earlier: fc.option(fc.array(fc.record({ qos, since: places, until: places })), { nil: undefined }),
-    retained: fc.constantFrom('owed' as const, undefined),
+    isRetainedOwed: fc.boolean(),
   });
   const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
   const will = fc.record({
@@ -169,7 +169,7 @@ describe('a session record', () => {
       [0, 'a'],
       [1, 'b'],
     ]);
-    expect(subscriptions?.[1]).toMatchObject({ qos: 2, identifier: 7, since: new Map([[0, 9]]), retained: 'owed' });
+    expect(subscriptions?.[1]).toMatchObject({ qos: 2, identifier: 7, since: new Map([[0, 9]]), isRetainedOwed: true });
   });
 
   it('written before wills had an epoch gives its will the epoch of the session', () => {

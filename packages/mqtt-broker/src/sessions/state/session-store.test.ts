@@ -28,7 +28,7 @@ const subscription = (number: number): SubscriptionRecord => ({
   identifier: undefined,
   since: new Map(),
   earlier: undefined,
-  retained: undefined,
+  isRetainedOwed: false,
 });
 const subscriptions = (count: number) => new Map(Array.from({ length: count }, (_, i) => [i, subscription(i)]));
 

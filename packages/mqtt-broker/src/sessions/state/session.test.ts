@@ -32,7 +32,7 @@ function numbering() {
       identifier: undefined,
       since: FROM_NOW_ON,
       earlier: undefined,
-      retained: undefined,
+      isRetainedOwed: false,
     };
     session.hold({ record, target: { kind: 'plain', filter: topicFilter } });
     return number;

@@ -36,10 +36,10 @@ export interface SubscriptionRecord {
   /** Earlier grants, which preserve the messages that were queued before a downgrade to QoS 0 [MQTT-3.8.4-4] or an UNSUBSCRIBE. */
   readonly earlier: readonly EarlierGrant[] | undefined;
   /**
-   * `owed` until the client has acknowledged all retained messages for this subscription
+   * True until the client has acknowledged all retained messages for this subscription
    * (undelivered-retained-tracker.ts).
    */
-  readonly retained: 'owed' | undefined;
+  readonly isRetainedOwed: boolean;
   /** The message shard to which a bridge's replay is pinned, even if its stream is renamed or removed. */
   readonly shard?: number | undefined;
   readonly requestedFilter?: string | undefined;
@@ -75,7 +75,7 @@ export function encodeSubscription(born: number, subscription: SubscriptionRecor
         filter,
         nl: noLocal && 1,
       })),
-      owed: subscription.retained === 'owed' ? 1 : undefined,
+      owed: subscription.isRetainedOwed ? 1 : undefined,
       shard: subscription.shard,
       requested: subscription.requestedFilter,
     }),
@@ -107,7 +107,7 @@ export function decodeSubscriptionFields(written: unknown, number: number): Subs
     identifier: fields['id'] === undefined ? undefined : wholeNumber(fields['id'], 'id'),
     since: fields['since'] === undefined ? FROM_NOW_ON : decodeSince(object(fields['since'], 'since')),
     earlier: fields['earlier'] === undefined ? undefined : list(fields['earlier'], 'earlier').map(decodeEarlier),
-    retained: fields['owed'] === 1 ? 'owed' : undefined,
+    isRetainedOwed: fields['owed'] === 1,
     shard: fields['shard'] === undefined ? undefined : wholeNumber(fields['shard'], 'shard'),
     requestedFilter: fields['requested'] === undefined ? undefined : text(fields['requested'], 'requested'),
   };
