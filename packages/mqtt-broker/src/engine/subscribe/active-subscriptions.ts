@@ -1,5 +1,5 @@
 // The subscriptions of this broker's sessions. Each change is made at once to the session, the subscription index and
-// the filters that are announced to the peers. The caller stores it, and answers the client (subscribe-handler.ts).
+// the filters that are announced to the peers. subscribe-handler.ts stores a client's change, and answers it.
 //
 // A subscription that a session holds is in one of three states:
 //   - Pending: it is announced, but is not in the index, so it receives nothing. Only a new QoS 1 or 2 subscription of a

@@ -1,4 +1,4 @@
-// Bounds the waits for storage and peers that precede a SUBACK.
+// Bounds a SUBACK's wait for the confirmations of peers and for the cursors of share groups and replays.
 
 import type { Clock } from '@robustmq/stdx/clock';
 

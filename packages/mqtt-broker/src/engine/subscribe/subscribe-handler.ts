@@ -12,7 +12,7 @@
 //   5. Deliver what must follow SUBACK: replays, the backlog of share groups, and the retained messages, which reflect
 //      everything published before the subscription became active.
 //
-// A large packet takes steps 1 to 3 in parts, each of which succeeds or fails by itself, and gets one SUBACK.
+// A large packet takes steps 1 to 3 in parts, each of which is stored or rolled back by itself, and gets one SUBACK.
 //
 // An UNSUBSCRIBE removes the subscriptions, stores that, and then sends UNSUBACK. It is not rolled back.
 
@@ -79,6 +79,7 @@ interface AddedPart {
 
 /** The filters of a part after step 3. Unless it is `stored`, it has only failure codes and no grants. */
 interface AppliedPart extends Omit<AddedPart, 'confirmations'> {
+  /** `timedOut`: a pending subscription has timed out, which has closed the connection. */
   readonly outcome: 'stored' | 'failed' | 'timedOut';
   readonly reservation?: Reservation;
 }

@@ -134,7 +134,7 @@ export class SubscriptionGranter {
     const qos = lowerQoS(asked, options.maximumQoS);
     // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.
     const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
-    const isPending = getsRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
+    const owesRetained = getsRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
     // List every field, because an object created by spreading takes 50% more memory.
     return {
       number: known === undefined ? session.freeNumber() : known.number,
@@ -146,7 +146,7 @@ export class SubscriptionGranter {
       identifier,
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
       earlier: isPlain ? earlierOf(session, known, qos, replays.endsBefore(session, target.filter, ends)) : undefined,
-      isRetainedOwed: isPending || known?.isRetainedOwed === true,
+      isRetainedOwed: owesRetained || known?.isRetainedOwed === true,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
       requestedFilter,
     };
