@@ -13,10 +13,8 @@ describe('a fault planted in the server', () => {
   beforeAll(async () => {
     release = await plantedRelease(folder);
   });
-  const faults = [...JOIN_PLANTED_FAULTS, ...BACKUP_PLANTED_FAULTS];
-  const scenarioOf = (plant?: string) => faults.find(({ name }) => name === plant)?.scenario ?? 'backup-of-one-node';
-  eachIsFound(faults, {
-    simulate: (job) => simulate({ ...job, cluster: { release, scenario: scenarioOf(job.plant) } }),
+  eachIsFound([...JOIN_PLANTED_FAULTS, ...BACKUP_PLANTED_FAULTS], {
+    simulate: (job, { scenario = 'backup-of-one-node' }) => simulate({ ...job, cluster: { release, scenario } }),
     seeds: 20,
   });
 

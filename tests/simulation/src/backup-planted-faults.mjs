@@ -1,5 +1,4 @@
-// Planted faults that reorder the steps of a backup by replacing expressions in the sources. The test fails if the
-// simulation misses a fault, or if an expression is no longer found.
+// Planted faults that reorder the steps of a backup. ../README.md has the rules for a fault.
 
 const file = 'packages/backup/src/backups/create-backup.ts';
 
@@ -12,15 +11,16 @@ export const BACKUP_PLANTED_FAULTS = [
     name: 'ends-before-metadata',
     from: 3,
     what: 'the log ends are read before the metadata',
+    violations: [/^`backups check .* is inconsistent: the consumer group \S+ is at offset \d+ of \S+, which ends at/],
     file,
     changes: [
       [
         BEFORE_METADATA,
         `const live = deps.storage;
-        const ends = new Map();
+        const ends = new Map<ShardId, { end: import('@robustmq/storage-adapter').Offset }>();
         for (const id of await live.listShards())
           if (kindOf(id) === 'messages') ends.set(id, { end: (await live.describeShard(id)).end });
-        const describeShard = async (id) => ({ ...(await live.describeShard(id)), ...ends.get(id) });
+        const describeShard = async (id: ShardId) => ({ ...(await live.describeShard(id)), ...ends.get(id) });
         deps = { ...deps, storage: { describeShard, listShards: live.listShards.bind(live), read: live.read.bind(live) } };
         ${BEFORE_METADATA}`,
       ],
@@ -29,6 +29,7 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'manifest-first',
     what: 'a manifest is written before the shards are copied',
+    violations: [/^nothing is retained on \S+ instead of/, /^\S+ \(\S+\) never received \d+ messages/],
     file,
     changes: [
       [
@@ -45,6 +46,7 @@ export const BACKUP_PLANTED_FAULTS = [
     name: 'delayed-last',
     from: 10,
     what: 'the delayed messages are read after the log, so one that becomes due in between is in neither',
+    violations: [/^\S+ \(later\/#\) never received \d+ messages/],
     file,
     changes: [
       [copy('delayed'), ''],
@@ -54,7 +56,9 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'stale-packet-ids',
     from: 6,
+    timing: 10,
     what: 'a packet id from before the restore suppresses messages like any other',
+    violations: [/^\S+ \(\S+\) never received \d+ messages: \S+ on \S+ at QoS 2/],
     file: 'packages/mqtt-broker/src/sessions/state/incoming-packets.ts',
     changes: [['predatesRestore ? !(dup && isSame) : !(dup || isSame)', '!(dup || isSame)']],
   },

@@ -1,11 +1,14 @@
-// Planted faults modelled on bugs in the bridges of other brokers. planted-faults.mjs explains the mechanism.
+// Planted faults modelled on bugs in the bridges of other brokers. ../README.md has the rules for a fault.
 
 const RELAY = 'packages/bridges/src/mqtt/message-relay.ts';
+
+const LOST = /^[\d,]+ never arrived/;
 
 export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'ack-before-other-side',
     what: 'a message is acknowledged locally before the target has it',
+    violations: [LOST],
     file: RELAY,
     changes: [
       [
@@ -17,6 +20,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'packet-id-used-again',
     what: 'an acknowledgement is matched to another message with the same packet id',
+    violations: [LOST],
     file: RELAY,
     changes: [
       [
@@ -32,12 +36,14 @@ export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'new-before-repeated',
     what: 'after a reconnect, new messages are sent before resent ones',
+    violations: [/^the order is /],
     file: RELAY,
     changes: [['if (this.#blocked.length === 0 && this.#mayForward(packet))', 'if (!packet.dup)']],
   },
   {
     name: 'error-is-refusal',
     what: 'an error of the target is treated as a rejection of the message',
+    violations: [/^\S+ is a dead letter, and the other side takes it/],
     from: 8,
     file: RELAY,
     changes: [
@@ -51,6 +57,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'backlog-unsubscribed',
     what: 'a filter that is removed from the configuration is unsubscribed, and its queued messages are lost',
+    violations: [/^\S+ \d+(,\S+ \d+)* never arrived$/],
     file: 'packages/bridges/src/queue/reconcile-subscriptions.ts',
     changes: [
       [
@@ -62,6 +69,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'retained-deletion-left-out',
     what: 'the deletion of a retained message is not forwarded',
+    violations: [/^retained here: .*none.*; there: /, /^round \d+ with MQTT \S+: the \w+ left "" at /],
     file: RELAY,
     changes: [
       [

@@ -1,5 +1,6 @@
-// Planted faults for the replicated journal. Each replaces one expression in the sources. The test fails if the
-// simulation misses a fault, or if an expression is no longer found.
+// Planted faults for the replicated journal. ../README.md has the rules for a fault.
+
+import { JOURNAL_CHECK } from './violations.mjs';
 
 const JOURNAL = 'packages/journal-engine/src';
 
@@ -7,13 +8,15 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'no-incarnation',
     what: 'a replica is identified by node instead of disk, so an emptied disk counts as the old one',
-    from: 8,
+    violations: [JOURNAL_CHECK.falseVote, JOURNAL_CHECK.replicaIncomplete, JOURNAL_CHECK.acknowledgedLost],
+    from: 3,
     file: `${JOURNAL}/model/replica-placement.ts`,
     changes: [['return a.node === b.node && a.incarnation === b.incarnation;', 'return a.node === b.node;']],
   },
   {
     name: 'wiped-votes-zero',
     what: 'a replacement disk votes for its predecessor',
+    violations: [JOURNAL_CHECK.falseVote],
     from: 77,
     file: `${JOURNAL}/cluster/node-replica-server.ts`,
     changes: [
@@ -26,6 +29,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'fence-in-memory',
     what: 'a fence is acknowledged without ever being synced to the WAL',
+    violations: [/^\S+ is fenced by \d+, not by/],
     from: 63,
     file: `${JOURNAL}/replica/replica-store.ts`,
     changes: [
@@ -39,6 +43,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'ack-before-sync',
     what: 'a replica acknowledges accepted data before it is synced',
+    violations: [JOURNAL_CHECK.acknowledgedEarly, JOURNAL_CHECK.committedWithoutQuorum],
     file: `${JOURNAL}/replica/replica-store.ts`,
     changes: [
       [
@@ -50,6 +55,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'ack-before-quorum',
     what: 'an append is acknowledged when only the writer has it',
+    violations: [JOURNAL_CHECK.acknowledgedEarly, JOURNAL_CHECK.committedWithoutQuorum],
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [
@@ -61,6 +67,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'resends-in-one-message',
     what: 'the whole backlog of a follower is sent as one message, regardless of size',
+    violations: [/^a message exceeds the size limit of its stream/],
     from: 4,
     file: `${JOURNAL}/replication/follower-sender.ts`,
     changes: [['if (bytes > 0 && bytes + buffer.length > messageBytes) {', 'if (bytes < 0) {']],
@@ -68,6 +75,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'no-tail-copy',
     what: 'a segment is closed at an end offset that only one disk has',
+    violations: [JOURNAL_CHECK.replicaIncomplete],
     from: 6,
     file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [['for (let position = range.from; position < to; ) {', 'for (let position = to; position < to; ) {']],
@@ -75,6 +83,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'trusts-own-copy',
     what: 'a restarted writer continues from its own replica of its open segment',
+    violations: [JOURNAL_CHECK.acknowledgedLost, JOURNAL_CHECK.overwritten, /^a retrying producer got SEQUENCE_GAP/],
     from: 84,
     file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [
@@ -87,6 +96,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'index-before-data',
     what: 'an index entry is created for a batch that is not durable',
+    violations: [/^\S+ has an index entry without a batch/],
     file: `${JOURNAL}/replica/local-replica.ts`,
     changes: [
       [
@@ -98,6 +108,12 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'commits-while-frozen',
     what: 'appends are acknowledged past the end offset that is being reported to the metadata service',
+    violations: [
+      JOURNAL_CHECK.acknowledgedEarly,
+      JOURNAL_CHECK.committedWithoutQuorum,
+      JOURNAL_CHECK.acknowledgedLost,
+      JOURNAL_CHECK.overwritten,
+    ],
     from: 2,
     timing: 3,
     file: `${JOURNAL}/replication/quorum-writer.ts`,
@@ -111,6 +127,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'forgets-copies',
     what: 'a checkpoint omits the durable offsets of replicas for other nodes',
+    violations: [JOURNAL_CHECK.falseVote, /^\S+ has \d+ bytes, it had/],
     from: 2,
     timing: 2,
     file: `${JOURNAL}/disk/segment-flusher.ts`,
@@ -118,13 +135,20 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'takes-the-change-of-another',
-    what: 'a writer that retries a metadata request mistakes the epoch of its successor for its own',
-    file: `${JOURNAL}/recovery/writer-takeover.ts`,
-    changes: [['epoch: found.record.epoch + 1, writer: this.#writer }', 'epoch: found.record.epoch + 1 }']],
+    what: 'a writer whose metadata transaction fails mistakes the change of its successor for its own',
+    violations: [
+      /^\S+ has 2 open segments/,
+      /^\S+ has a segment at \d+ after one that ends at/,
+      JOURNAL_CHECK.acknowledgedEarly,
+    ],
+    from: 13,
+    file: `${JOURNAL}/registry/journal-metadata-store.ts`,
+    changes: [['!now?.value.equals(encodeRecord(to)) || !(await this.#isDone(change))', 'now === undefined']],
   },
   {
     name: 'trusts-the-store',
     what: 'a segment counts as offloaded on the response of the object store alone',
+    violations: [/^the objects of \S+ are not the segment/, /^\d+ of \d+ objects of \S+ are there/],
     from: 11,
     file: `${JOURNAL}/tier/segment-uploader.ts`,
     changes: [["if ((await this.#verify(segment, location)) === 'damaged') return 'damaged';", '']],
@@ -132,6 +156,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'frees-before-it-is-stored',
     what: 'files are deleted although the metadata does not record them as offloaded',
+    violations: [/^\S+ has a closed segment on no disk and in no store/],
     file: `${JOURNAL}/tier/tiering-scheduler.ts`,
     changes: [
       ['!stays && segment.tier !== undefined', '!stays'],
@@ -141,23 +166,30 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'claims-only-in-meta',
     what: 'a claim by one of several writers is not stored in the shard record',
+    violations: [JOURNAL_CHECK.fencedWriterWrote, /^the shard record holds the claim or a higher one/],
     from: 4,
     file: `${JOURNAL}/shard/writer-fencing.ts`,
     changes: [['if (isClaimed(record, claim)) return undefined;', 'if (claim.writer) return undefined;']],
   },
   {
     name: 'claims-before-it-settled',
-    what: 'a claim completes while appends of the previous writer are in flight',
-    from: 23,
+    what: 'a claim completes before the shard record has it, so appends of the previous writer are still accepted',
+    violations: [JOURNAL_CHECK.fencedWriterWrote],
+    from: 41,
     file: `${JOURNAL}/shard/writer-fencing.ts`,
     changes: [
       ['      await registration.change((record) => {', '      void registration.change((record) => {'],
+      [
+        "      });\n    assert(isClaimed(registration.current.record, claim), 'the shard record holds the claim or a higher one');",
+        '      }).catch(() => {});',
+      ],
       ['await log.settled();', 'void log;'],
     ],
   },
   {
     name: 'compares-the-committed-end',
     what: 'an append that is conditional on the log end ignores appends in flight',
+    violations: [/^\d+ was to be written at \d+ or not at all/],
     from: 4,
     file: `${JOURNAL}/shard/shard-log.ts`,
     changes: [['ifEnd !== this.#nextOffset', 'ifEnd !== this.committedEnd']],
@@ -165,6 +197,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'keeps-the-old-quorum',
     what: 'a writer records a new replication factor, but keeps the quorum of the old one',
+    violations: [/^\S+ is written with another factor than a takeover would assume/],
     from: 5,
     file: `${JOURNAL}/replication/replicator.ts`,
     changes: [['continueIn(local, replicas, replication);', 'continueIn(local, replicas, quorum.replication);']],
@@ -172,6 +205,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'moves-without-a-copy',
     what: 'a moved replica is deleted before its replacement is durable',
+    violations: [JOURNAL_CHECK.replicaIncomplete],
     from: 30,
     file: `${JOURNAL}/cluster/re-replication-controller.ts`,
     changes: [
@@ -184,24 +218,28 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'stale-page',
     what: 'a subscriber whose demand changes is sent a page from before its log end',
+    violations: [/^the page of .* is stale/],
     file: `${JOURNAL}/service/tail-stream.ts`,
     changes: [['const from = old?.next ?? end;', 'const from = Math.max(0, (old?.next ?? end) - 1);']],
   },
   {
     name: 'gap-in-page',
     what: 'a page claims the omitted records before it',
+    violations: [/^the page of .* has a gap/],
     file: `${JOURNAL}/service/tail-stream.ts`,
     changes: [['subscription.id, page, from, next,', 'subscription.id, page, from: subscription.reported, next,']],
   },
   {
     name: 'waits-for-a-disk-that-hangs',
     what: 'peers are not notified of a disk on which a write hangs',
+    violations: [/^the disk of node \d+ hangs, and it is not replaced/],
     file: `${JOURNAL}/disk/hung-disk.ts`,
     changes: [['() => this.#state.hang(this.#reason())', '() => this.#reason()']],
   },
   {
     name: 'votes-after-a-revert',
     what: 'a disk that is behind its reported position votes',
+    violations: [JOURNAL_CHECK.falseVote],
     from: 2000034,
     file: `${JOURNAL}/disk/rollback-detector.ts`,
     changes: [['const isBehind = wal.nextSequence < known.sequence;', 'const isBehind = false;']],
@@ -209,6 +247,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'votes-without-a-wal',
     what: 'a replica that may have lost data gives an ordinary vote',
+    violations: [JOURNAL_CHECK.falseVote],
     from: 2000011,
     file: `${JOURNAL}/disk/recover-replicas.ts`,
     changes: [['copy.isPartial = isPartial;', 'copy.isPartial = false;']],
@@ -216,6 +255,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'slab-released-early',
     what: 'a slab is released when its batches are in their file, although the cache still serves them',
+    violations: [/^the records are within their batch/, JOURNAL_CHECK.overwritten],
     from: 20,
     file: `${JOURNAL}/disk/segment-flusher.ts`,
     changes: [

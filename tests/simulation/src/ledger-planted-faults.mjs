@@ -1,4 +1,6 @@
-// Planted faults that lose a message or falsify a record, by replacing expressions in the sources.
+// Planted faults that lose a message or falsify a record. ../README.md has the rules for a fault.
+
+import { vanished } from './violations.mjs';
 
 const BROKER = 'packages/mqtt-broker/src';
 
@@ -7,6 +9,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'unsubscribe-leaves-no-record',
     from: 84,
     what: 'UNSUBSCRIBE discards a backlog without a record',
+    violations: [vanished('unsubscribe')],
     file: `${BROKER}/engine/subscribe/subscribe-handler.ts`,
     changes: [["this.#beforeEnd(session, some, 'unsubscribed');", '']],
   },
@@ -15,6 +18,7 @@ export const LEDGER_PLANTED_FAULTS = [
     from: 60,
     timing: 3,
     what: 'the restart of a replay skips its backlog without a record',
+    violations: [vanished('restart replay')],
     file: `${BROKER}/operations/backlog/deletion-recorder.ts`,
     changes: [['this.#add(RESTARTED, session.clientId, skipped, { isUpperBound });', '']],
   },
@@ -22,6 +26,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'preview-too-low',
     from: 9,
     what: 'the preview of a rule omits what it denies',
+    violations: [/^a preview at \d+ ms announced \d+ messages, and \d+ were recorded: \S+ \([^)]*deny/],
     file: `${BROKER}/operations/backlog/deletion-preview.ts`,
     changes: [["narrowed(backlog.owed(ALL), becomes('deny'))", 'NOTHING']],
   },
@@ -29,6 +34,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'recorded-twice',
     from: 73,
     what: 'a session keeps the messages that retention has deleted, and records them again',
+    violations: [/^the records exceed the upper limit of \d+: .*the retention limit was reached/],
     file: `${BROKER}/operations/backlog/session-backlog.ts`,
     changes: [['durable?.dropBelow(selection.offsets)', 'undefined']],
   },
@@ -36,6 +42,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'retention-leaves-no-record',
     from: 54,
     what: 'retention deletes the messages of an offline subscriber without a record',
+    violations: [vanished()],
     file: `${BROKER}/operations/backlog/retention-monitor.ts`,
     changes: [['this.#deps.discards.record({ ...loss, isExact: false });', '']],
   },
@@ -43,6 +50,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'live-record-reclaimed',
     from: 65,
     what: 'compaction deletes the oldest unread message of a queue',
+    violations: [/^a compaction deletes offset \d+ of \S+, which .+ claims/],
     file: `${BROKER}/operations/compaction/live-set.ts`,
     changes: [['start <= offset);', 'start < offset);']],
   },
@@ -50,13 +58,17 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'deleted-jobs-return',
     from: 117,
     what: 'a wider filter delivers the jobs that a narrower one has recorded as deleted',
+    violations: [/^exact records count \d+ messages too many: \S+ \([^)]*change filter/],
     file: `${BROKER}/share-groups/queues/queue-reconciler.ts`,
-    changes: [['withNarrowing(record.narrowings ?? [], change, committed)', '[]']],
+    changes: [
+      ['withNarrowing(record.narrowings ?? [], change, committed)', 'withNarrowing([], change, committed).slice(0, 0)'],
+    ],
   },
   {
     name: 'attempts-forgotten',
     from: 113,
     what: 'the attempts of a job start again after an orderly restart',
+    violations: [/^the attempt of \S+ fell from/],
     file: `${BROKER}/share-groups/coordinator/job-recovery.ts`,
     changes: [['await jobStore.load();', '']],
   },
@@ -64,6 +76,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'crash-blames-all',
     from: 111,
     what: 'a crash counts against every job that was running',
+    violations: [/^the healthy job \S+ is a dead letter/],
     file: `${BROKER}/share-groups/jobs/delivery-failures.ts`,
     changes: [['{ ...(wasAlone ? attempted : failed), crashes: before.crashes + 1, batchMax }', 'attempted']],
   },
@@ -71,12 +84,14 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'dismissal-leaves-no-record',
     from: 112,
     what: 'dead letters are dismissed without a record',
+    violations: [vanished('dismiss')],
     file: `${BROKER}/share-groups/dead-letters/queue-dead-letters.ts`,
     changes: [['messages: batch.length', 'messages: 0']],
   },
   {
     name: 'stream-feed-filtered',
     what: 'the feed of a stream is filtered although the broker has a replay of it',
+    violations: [/^a feed omits offset \d+ of \S+\/streams\//],
     from: 9_000_000,
     timing: 2,
     seconds: 8,
@@ -86,6 +101,7 @@ export const LEDGER_PLANTED_FAULTS = [
   {
     name: 'returned-job-dropped',
     what: 'the coordinator ignores a job that a delegate returns',
+    violations: [vanished('queue')],
     from: 9_000_001,
     seconds: 8,
     file: `${BROKER}/share-groups/dispatch/share-backlog.ts`,
@@ -96,6 +112,7 @@ export const LEDGER_PLANTED_FAULTS = [
     from: 8_000_000,
     seconds: 10,
     what: 'a session that ends or moves keeps its place in its quota',
+    violations: [/^the quota counts \d+ for max_sessions/],
     file: `${BROKER}/engine/session-lifecycle/session-registry.ts`,
     changes: [['this.#quotas?.forgetSession(session);', '']],
   },
@@ -103,6 +120,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'suspension-hides-discards',
     from: 2,
     what: 'the messages that a suspended subscription misses are not recorded',
+    violations: [vanished('suspend')],
     file: `${BROKER}/sessions/delivery/send-publish.ts`,
     changes: [['isOwed && port.isSuspended?.(message.topicName)', 'false']],
   },

@@ -3,6 +3,8 @@ export interface PlantedFault {
   readonly name: string;
   /** What goes wrong with it, in words. */
   readonly what: string;
+  /** The violations that follow from it, assertions included. Any other does not count as its detection. */
+  readonly violations: readonly RegExp[];
   /** The seed to begin with, where those from 1 on take too long. */
   readonly from?: number;
   /** The timing of that seed to begin with. Default: 0. */

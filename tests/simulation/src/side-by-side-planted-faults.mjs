@@ -1,5 +1,6 @@
-// Planted faults for active-active brokers. Each replaces one expression in the sources. The test fails if the
-// simulation misses a fault, or if an expression is no longer found.
+// Planted faults for active-active brokers. ../README.md has the rules for a fault.
+
+import { HISTORY, JOB, MEETING, NEEDED } from './violations.mjs';
 
 const BROKER = 'packages/mqtt-broker/src';
 const CLUSTER = `${BROKER}/cluster`;
@@ -9,14 +10,15 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'stream-step-unconfirmed',
     what: 'a stream change proceeds before all brokers have completed its current step',
+    violations: [/^Error: on machine \d+, the stream of \S+ lacks /],
     from: 443,
-    timing: 8,
     file: `${CLUSTER}/stream-plan.ts`,
     changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
   },
   {
     name: 'retry-in-new-stream',
     what: 'a will or delayed message is retried in the new shard of its topic, although the old one has it',
+    violations: [HISTORY.willDuplicated, HISTORY.duplicated],
     from: 462,
     file: `${BROKER}/storage/log/find-earlier-attempt.ts`,
     changes: [['producer.shard = shard;', '']],
@@ -24,6 +26,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'offline-misses-new-stream',
     what: 'a session that was offline when a stream was added does not read that stream',
+    violations: [HISTORY.lost],
     from: 401,
     timing: 11,
     file: `${BROKER}/storage/log/unread-offset-tracker.ts`,
@@ -32,18 +35,20 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'adopts-before-refused',
     what: 'sessions are adopted from a broker that is not fenced yet',
+    violations: [HISTORY.duplicated, HISTORY.willDuplicated],
     from: 63,
     file: `${CLUSTER}/broker-membership.ts`,
     changes: [
       [
         'for (const storage of storages)\n      await storage.fence(',
-        'for (const storage of [])\n      await storage.fence(',
+        'for (const storage of storages.slice(0, 0))\n      await storage.fence(',
       ],
     ],
   },
   {
     name: 'handshakes-die-with-their-machine',
     what: 'in-flight QoS 2 state is lost with the machine that owned the session',
+    violations: [HISTORY.duplicated],
     from: 1018,
     timing: 11,
     file: `${MIGRATION}/session-receiver.ts`,
@@ -52,6 +57,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'floor-not-lowered',
     what: 'the log is trimmed past the cursor of a session that has just arrived',
+    violations: [NEEDED.trimmed, /^AssertionFailure: the low watermark must not exceed any session cursor/],
     from: 12,
     file: `${CLUSTER}/low-watermarks.ts`,
     changes: [
@@ -65,6 +71,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'handed-out-over-a-gap',
     what: 'a broker dispatches its own messages before earlier messages of its peers',
+    violations: [HISTORY.lost, HISTORY.skipped, MEETING.lostInMove, MEETING.reordered],
     seconds: 1,
     file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
@@ -72,6 +79,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'stale-page',
     what: 'a page that arrives late is dispatched, although its records already were',
+    violations: [HISTORY.duplicated, MEETING.duplicated],
     from: 70,
     seconds: 1,
     file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
@@ -80,6 +88,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'gap-before-page',
     what: 'a page is dispatched although the records before it are missing',
+    violations: [HISTORY.lost, HISTORY.skipped, MEETING.lostInMove],
     from: 70,
     seconds: 1,
     file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
@@ -88,6 +97,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'outdated-feed-filter',
     what: 'a session moves to a broker whose feed omits its messages, and the broker does not read them',
+    violations: [NEEDED.omittedFromFeed, MEETING.lostInMove],
     from: 70,
     file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [
@@ -97,7 +107,9 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'will-without-producer',
     what: 'a will that two brokers publish is delivered twice',
+    violations: [HISTORY.willDuplicated],
     from: 6,
+    timing: 1,
     file: `${BROKER}/publishing/will/will-publisher.ts`,
     changes: [
       [
@@ -109,7 +121,9 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'assigned-messages-lost',
     what: 'unacknowledged messages of group members on a dead broker are not redelivered',
+    violations: [HISTORY.lostByGroup],
     from: 27,
+    timing: 1,
     file: `${BROKER}/share-groups/members/remote-members.ts`,
     changes: [
       [
@@ -121,6 +135,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'key-moves-early',
     what: 'a key moves to another member while its messages are in flight',
+    violations: [JOB.deliveredEarly, JOB.handledEarly],
     from: 100_001,
     file: `${BROKER}/share-groups/dispatch/key-order.ts`,
     changes: [['if (inflight === 0) return false;', 'if (inflight >= 0) return false;']],
@@ -128,6 +143,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'retry-overtaken',
     what: 'a later message of a key is handled before the retry of a rejected one',
+    violations: [JOB.handledEarly],
     from: 100_500,
     file: `${BROKER}/share-groups/dispatch/key-order.ts`,
     changes: [['return this.isSerial ||', 'return false ||']],
@@ -135,6 +151,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'open-messages-recorded',
     what: 'the next coordinator of a share group skips the messages that were open',
+    violations: [JOB.unfinished, HISTORY.lostByGroup],
     from: 100_502,
     file: `${BROKER}/share-groups/dispatch/acked-offset-tracker.ts`,
     changes: [['left[shard]?.push(offset);', 'left[shard]?.includes(offset);']],
@@ -142,6 +159,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'suspects-counted',
     what: 'messages in flight beside a poison message become dead letters',
+    violations: [/^device\d+ \d+ valid became a dead letter/],
     from: 100_005,
     file: `${BROKER}/share-groups/jobs/delivery-failures.ts`,
     changes: [
@@ -154,6 +172,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'report-omits-inflight',
     what: 'the messages in flight from a delegated shard are lost with its broker',
+    violations: [JOB.unfinished, HISTORY.lostByGroup],
     from: 100_007,
     timing: 1,
     file: `${BROKER}/share-groups/dispatch/share-backlog.ts`,
@@ -162,6 +181,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'group-passes-barrier',
     what: 'a share group reads new shards before a peer has finished the old ones',
+    violations: [JOB.deliveredEarly, JOB.handledEarly],
     from: 100_027,
     file: `${BROKER}/share-groups/dispatch/share-backlog.ts`,
     changes: [['!this.hasFinished(other)', 'false']],
@@ -169,6 +189,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'group-begins-anew',
     what: 'the next coordinator of a share group loses the queued messages',
+    violations: [HISTORY.lostByGroup],
     from: 34,
     file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
     changes: [
@@ -182,32 +203,36 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'exclusive-for-two',
     from: 5,
     what: 'an exclusive filter is granted although another client owns it',
+    violations: [/^2 clients have a filter to themselves/, /^two clients ask for \S+ at the same time, and hear 1,1/],
     file: `${CLUSTER}/exclusive-subscription-locks.ts`,
     changes: [['return !this.#deps.cluster.mayAct(holder.broker) &&', 'return']],
   },
   {
     name: 'suback-before-confirmed',
     what: 'SUBACK is sent before the peers know the filter',
+    violations: [/^acknowledged, and never came: .* had SUBACK before it was published/],
     seconds: 1,
-    from: 4,
+    from: 50,
     file: `${CLUSTER}/filter-announcer.ts`,
     changes: [['this.announcing++;', 'if (peers.length > 0) return KNOWN_BY_ALL;']],
   },
   {
     name: 'puback-before-confirmed',
     what: 'PUBACK is sent before the brokers of connected subscribers have the message',
+    violations: [MEETING.reordered, HISTORY.skipped],
     seconds: 1,
     file: `${CLUSTER}/forward-to-peers.ts`,
     changes: [
       [
         'for (const peer of receivers) peer.sendMessage(frame, settled);',
-        'for (const peer of receivers) { peer.sendMessage(frame, () => {}); settled(); }',
+        "for (const peer of receivers) { peer.sendMessage(frame, () => {}); settled('confirmed'); }",
       ],
     ],
   },
   {
     name: 'filters-taken-back-early',
     what: 'the old broker of a session withdraws its filters before the new broker has announced them to all peers',
+    violations: [MEETING.lostInMove],
     from: 4,
     seconds: 1,
     file: `${MIGRATION}/session-fetcher.ts`,
@@ -216,6 +241,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'given-before-settled',
     what: 'a session migrates while messages of its client are still being stored',
+    violations: [MEETING.duplicated, HISTORY.duplicated],
     seconds: 1,
     file: `${MIGRATION}/session-sender.ts`,
     changes: [
@@ -231,6 +257,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'record-without-revision',
     what: 'a session record is overwritten regardless of concurrent writes',
+    violations: [/^broker \d+ changes \S+ as of turn \d+, after broker/],
     from: 2,
     file: `${BROKER}/sessions/state/session-store.ts`,
     changes: [
@@ -243,13 +270,16 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'late-write-is-anothers',
     what: 'a broker mistakes its own write for that of a peer when the metadata applies it late',
+    violations: [HISTORY.sessionLost],
     from: 31,
+    timing: 1,
     file: `${BROKER}/sessions/state/session-record-writer.ts`,
     changes: [['const DOUBTFUL_ATTEMPTS = 2;', 'const DOUBTFUL_ATTEMPTS = 1;']],
   },
   {
     name: 'repeated-frames-count',
     what: 'messages resent after a broken connection are applied twice',
+    violations: [/^sent at QoS 2 over two connections between brokers: .*; and it came: .*\b(unanswered \d+),.*\1\b/],
     from: 15,
     seconds: 1,
     file: `${CLUSTER}/peer-connection.ts`,
@@ -265,6 +295,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'frames-of-the-dead',
     what: 'messages from a deregistered broker are still applied',
+    violations: [/^a message from a deregistered broker was delivered/],
     from: 7,
     seconds: 1,
     file: `${CLUSTER}/peer-connection-pool.ts`,
@@ -273,6 +304,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'expired-removed-blindly',
     what: 'an expired retained message is removed although a newer one has replaced it',
+    violations: [/^acknowledged, and never came: .*; it was retained where another one had expired/],
     from: 8,
     timing: 3,
     seconds: 1,
@@ -282,6 +314,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'retained-not-awaited',
     what: 'a subscription does not wait for retained messages in flight on other brokers',
+    violations: [MEETING.retainedMissed],
     seconds: 1,
     from: 46,
     file: `${BROKER}/publishing/retained/retained-store.ts`,
@@ -290,6 +323,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'older-retained-last',
     what: 'a subscriber receives an older retained message after a new message',
+    violations: [/^\S+ got an older retained message behind/],
     from: 4,
     seconds: 1,
     file: `${BROKER}/publishing/retained/session-order.ts`,
@@ -298,20 +332,37 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'both-give-up',
     what: 'neither of two concurrent CONNECTs with one client id succeeds',
+    violations: [/^two connect as \S+ at the same time, and both are refused/],
     seconds: 1,
     file: `${CLUSTER}/session-takeover.ts`,
     changes: [['own > ticket || (own === ticket && epoch > from.epoch)', 'epoch > 0']],
   },
   {
     name: 'cursor-without-generation',
-    what: 'the previous owner of a session moves its cursor after a migration',
+    what: 'the previous owner of a session commits its cursor after a migration, and storage ignores its generation',
+    violations: [/^\S+ changes the place of \S+ as of turn [1-9]/],
     seconds: 1,
     file: `${BROKER}/sessions/state/cursor-committer.ts`,
-    changes: [['const { consumer, generation } = owner;', 'const { consumer } = owner; const generation = undefined;']],
+    changes: [
+      [
+        "release(owner: CursorOwner): void {\n    owner.cursorState = 'forgotten';\n    this.#moved.delete(owner);",
+        "release(owner: CursorOwner): void {\n    owner.cursorState = 'kept';\n    this.moved(owner, 0);",
+      ],
+      // The commit keeps its generation, by which the oracle tells a previous owner from one that has returned.
+      [
+        'if (generation >= newest) return;',
+        'if (generation >= 0) return;',
+        'packages/storage-adapter/src/contract/conflict-errors.ts',
+      ],
+    ],
   },
   {
     name: 'registration-by-wall-clock',
     what: 'a broker checks the expiry of its registration against the wrong clock, and ignores its peers',
+    violations: [
+      /^acknowledged, and never came: .*; its broker was off the list/,
+      /^a broker that was off the list has taken a client/,
+    ],
     from: 31,
     file: `${CLUSTER}/broker-membership.ts`,
     changes: [
@@ -329,6 +380,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'shards-by-topic',
     what: 'the messages of one publisher go to several message shards',
+    violations: [HISTORY.skipped, HISTORY.reordered],
     from: 351,
     file: `${BROKER}/publishing/publish/publish-path.ts`,
     changes: [['this.#shardOf(audience, message.publisherId);', 'this.#shardOf(audience, message.topicName);']],
@@ -336,6 +388,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'new-shards-overtake',
     what: 'after a raise, a session reads the new message shards before it has finished the old ones',
+    violations: [HISTORY.skipped, HISTORY.reordered],
     from: 351,
     file: `${BROKER}/storage/log/message-shards.ts`,
     changes: [['< (this.#generations[later] ?? 0);', '< 0;']],
@@ -343,6 +396,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'queue-waits-for-worker',
     what: 'a new coordinator resumes a declared queue only when a worker joins it',
+    violations: [JOB.unfinished],
     from: 150_001,
     timing: 7,
     file: `${BROKER}/share-groups/queues/queue-reconciler.ts`,
@@ -353,6 +407,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'log-of-the-dead-stays',
     what: 'the session log of a stopped broker is never removed',
+    violations: [/^left by brokers that have ended: \S*\/session-log\//],
     seconds: 5,
     file: `${MIGRATION}/orphan-session-adoption.ts`,
     changes: [['await sessionLogs.remove(epoch);', 'void sessionLogs;']],
@@ -360,18 +415,24 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'retained-elsewhere-missed',
     what: 'a broker misses some retained messages that were published on its peers',
+    violations: [
+      /^brokers retain different messages/,
+      /^\S+ is retained on \S+, where \S+ was acknowledged/,
+      MEETING.retainedMissed,
+    ],
     seconds: 5,
     file: `${BROKER}/storage/log/compacted-shard-cache.ts`,
     changes: [
       [
         'if (appliedEarly < offset) this.#mirror.onRecord(record);',
-        'if (offset % 3 > 0) this.#mirror.onRecord(record);',
+        "const isMissed = this.#options.recordsAre === 'retained messages' && offset % 3 === 0; if (appliedEarly < offset && !isMissed) this.#mirror.onRecord(record);",
       ],
     ],
   },
   {
     name: 'late-ack-undoes-rewind',
     what: 'a late acknowledgement moves the cursor of a rewound session forward again',
+    violations: [/^\S+ got \S+, but not the \d+ rewound messages before it/, /^\S+ was rewound, and never got/],
     from: 10_012,
     seconds: 5,
     file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
@@ -380,6 +441,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'rewind-reuses-packet-id',
     what: 'a rewind drops an open QoS 2 handshake, so the client treats the next message with its id as a duplicate',
+    violations: [/^billing \(kept, [^)]*\) never got \d+ acknowledged messages: \S+ on \S+ at QoS 2/],
     from: 10_020,
     seconds: 5,
     file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
@@ -392,6 +454,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'consumer-shares-page',
     what: 'consume() yields the payloads of a cached page, so a consumer changes them for other readers',
+    violations: [/^Error: a payload has \d+ wrong bytes/],
     from: 401,
     file: `${BROKER}/publishing/streams/in-process-consumers.ts`,
     changes: [['copyOut.content(message);', '{ ...copyOut.content(message), payload: message.payload };']],
