@@ -10,8 +10,8 @@ export const LEDGER_PLANTED_FAULTS = [
     from: 84,
     what: 'UNSUBSCRIBE discards a backlog without a record',
     violations: [vanished('unsubscribe')],
-    file: `${BROKER}/engine/subscribe/subscribe-handler.ts`,
-    changes: [["this.#beforeEnd(session, some, 'unsubscribed');", '']],
+    file: `${BROKER}/engine/subscribe/active-subscriptions.ts`,
+    changes: [["this.#beforeEnd(session, topicFilters, 'unsubscribed');", '']],
   },
   {
     name: 'restart-leaves-no-record',

@@ -108,7 +108,7 @@ export const ORDER_PLANTED_FAULTS = [
       /^a replaced filter has a record of discarded messages/,
       /^\d+ values of \S+ were acknowledged, but \[[\d,]+\] arrived/,
     ],
-    file: `${BROKER}/engine/subscribe/subscribe-handler.ts`,
+    file: `${BROKER}/engine/subscribe/active-subscriptions.ts`,
     changes: [['if (!cursors.some(isBehind)) return;', 'if (true) return;']],
   },
   {
