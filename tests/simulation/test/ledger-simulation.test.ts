@@ -53,6 +53,7 @@ describe('brokers with random features and an operator', () => {
     ['messages that a delegate sends while their group ends', 1_000_771],
     ['the backlog of an ended group that a member joins while the coordinator stops', 2_000_349],
     ['jobs whose queue completes a change of its filter during a shutdown', 2_200_138],
+    ['a delivered message that full storage refuses to retain', 8_000_035],
   ])('account for %s', async (_, from) => {
     expect(violationsOf(await simulate({ from }))).toEqual([]);
   });
