@@ -12,7 +12,7 @@ import {
 } from './load-generator.js';
 import { CLIENT_CORE, moveToCore, SERVER_CORE } from './processes.js';
 import type { Samples } from './samples.js';
-import { attempt, type BenchContext, interleave } from './section.js';
+import { attempt, interleave } from './section.js';
 import { WORKLOADS, type WorkloadName } from './workloads.js';
 
 const WINDOW_SECONDS = 0.15;
@@ -25,6 +25,15 @@ export interface Contender {
   /** The windows go to these in turn, so that the role of a node in its cluster does not decide the result. */
   readonly targets: readonly Target[];
   readonly skipsDrain?: boolean;
+}
+
+export interface PairedOptions {
+  readonly quick: boolean;
+  readonly windowSeconds?: number;
+  /** Warms every contender, even a native one, with at least this many messages, instead of the workload's seconds. */
+  readonly warmupMessages?: number;
+  readonly afterWarmup?: () => void;
+  readonly beforeDrain?: () => void;
 }
 
 export interface PairedResult {
@@ -58,7 +67,7 @@ export async function measurePaired<T extends Contender>(
   generator: LoadGenerator,
   name: WorkloadName,
   contenders: readonly T[],
-  { quick }: BenchContext,
+  { quick, windowSeconds = WINDOW_SECONDS, warmupMessages, afterWarmup, beforeDrain }: PairedOptions,
 ): Promise<Map<T, PairedResult>> {
   const { flags, warmupSeconds, windows } = WORKLOADS[name];
   const clients = new Map<T, Clients[]>();
@@ -72,25 +81,35 @@ export async function measurePaired<T extends Contender>(
     for (const one of clients.get(contender) ?? []) one.kill();
     clients.delete(contender);
   };
+  const takeTurn = async (contender: T, turn: number): Promise<Window | undefined> => {
+    const own = clients.get(contender)?.[turn % contender.targets.length];
+    if (own === undefined) return undefined;
+    const publish = () => onServerCore(contender, () => own.publish(windowSeconds));
+    const window = await attempt(`${contender.name}, ${name}`, publish);
+    if (window === undefined) remove(contender);
+    return window;
+  };
   const takeTurns = async (group: readonly T[], turns: number): Promise<Map<T, Window[]>> => {
     const results = new Map(group.map((contender): [T, Window[]] => [contender, []]));
     for (const [contender, turn] of interleave(group, turns)) {
-      const own = clients.get(contender)?.[turn % contender.targets.length];
-      if (own === undefined) continue;
-      const publish = () => onServerCore(contender, () => own.publish(WINDOW_SECONDS));
-      const window = await attempt(`${contender.name}, ${name}`, publish);
-      if (window === undefined) remove(contender);
-      else results.get(contender)?.push(window);
+      const window = await takeTurn(contender, turn);
+      if (window !== undefined) results.get(contender)?.push(window);
     }
     return results;
   };
 
   const first = await takeTurns(contenders, quick ? 1 : FIRST_WINDOWS);
-  // Each process compiles the code for itself, and they share one core.
-  const processes = Math.max(...contenders.map(({ targets }) => targets[0]?.pids.length ?? 0));
-  const compiling = contenders.filter(({ isNative }) => !isNative);
-  await takeTurns(compiling, quick ? 0 : Math.ceil((warmupSeconds * processes) / WINDOW_SECONDS) - FIRST_WINDOWS);
+  if (warmupMessages === undefined) {
+    // Each process compiles the code for itself, and they share one core.
+    const processes = Math.max(...contenders.map(({ targets }) => targets[0]?.pids.length ?? 0));
+    const compiling = contenders.filter(({ isNative }) => !isNative);
+    await takeTurns(compiling, quick ? 0 : Math.ceil((warmupSeconds * processes) / windowSeconds) - FIRST_WINDOWS);
+  } else {
+    await publishEqually(contenders, warmupMessages, takeTurn);
+  }
+  afterWarmup?.();
   const warm = await takeTurns(contenders, quick ? 2 : windows);
+  beforeDrain?.();
 
   const results = new Map<T, PairedResult>();
   for (const [contender, own] of clients) {
@@ -104,6 +123,24 @@ export async function measurePaired<T extends Contender>(
     remove(contender);
   }
   return results;
+}
+
+/**
+ * Publishes until each contender has had `messages`, or has failed. The one with the fewest goes next, so that all finish
+ * together, and none is idle for long before it is measured.
+ */
+async function publishEqually<T>(
+  contenders: readonly T[],
+  messages: number,
+  takeTurn: (contender: T, turn: number) => Promise<Window | undefined>,
+): Promise<void> {
+  const waiting = contenders.map((contender) => ({ contender, turns: 0, published: 0 }));
+  for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+    const window = await takeTurn(next.contender, next.turns++);
+    next.published += window?.operations ?? 0;
+    if (window !== undefined && next.published < messages) waiting.push(next);
+    waiting.sort((a, b) => a.published - b.published);
+  }
 }
 
 /** Records each figure for which `samples` has the row `WORKLOAD FIGURE`. */

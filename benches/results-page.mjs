@@ -13,13 +13,16 @@ const SYNCED_NATS = /NATS.*always/;
 const MOSQUITTO = /^Mosquitto/;
 const MANY = '200 publishers, messages/s';
 const LONE = 'One publisher, messages/s';
+const DELAYED = '5 ms added to every sync (simulated)';
+const LONE_DELAYED = `One publisher, ${DELAYED}, messages/s`;
 
 /** A title, and the section, row and peer column of its figure. Durable messages come first, won or lost. */
 const HEADLINES = [
   ['Durable messages/s, one node, 200 publishers', 'mqtt', MANY, SYNCED_NATS],
   ['Durable messages/s, one node, one publisher', 'mqtt', LONE, SYNCED_NATS],
   ['Durable messages/s, three nodes, 200 publishers', 'cluster', MANY, SYNCED_NATS],
-  ['Durable messages/s, three nodes, one publisher', 'cluster', LONE, SYNCED_NATS],
+  ['Durable messages/s, three nodes, one publisher', 'cluster-latency', LONE, SYNCED_NATS],
+  [`Durable messages/s, three nodes, one publisher, ${DELAYED}`, 'cluster-latency', LONE_DELAYED, SYNCED_NATS],
   ['Durable messages/s, one node, 200 publishers', 'mqtt', MANY, MOSQUITTO],
   ['Durable messages/s, one node, one publisher', 'mqtt', LONE, MOSQUITTO],
   ['CPU µs per durable message with TLS, at 1,000/s', 'tls', 'Message at 1,000/s', MOSQUITTO],
@@ -30,7 +33,7 @@ const HEADLINES = [
   ['Memory per offline session, KiB', 'sessions', 'Offline session', MOSQUITTO],
   ['Jobs/s of a queue, three nodes', 'queues', 'Three nodes, jobs per second', SYNCED_NATS],
   ['Jobs/s of a remote worker, 50 producers', 'workers', 'Remote: jobs/s, 50', /^BullMQ/],
-  ['Metadata leader failover, ms', 'meta', 'Leader failover', /^etcd/],
+  ['Metadata leader failover after `kill -9`, ms', 'meta', 'Leader failover', /^etcd/],
   ['Latency of a metadata write, ms', 'meta', 'Median put of a single client, unary', /^etcd/],
 ];
 
@@ -86,7 +89,8 @@ function readmeTableOf(pages) {
     line('One node, 200 publishers', 'mqtt', MANY),
     line('One node, one publisher', 'mqtt', LONE),
     line('Three nodes, 200 publishers', 'cluster', MANY),
-    line('Three nodes, one publisher', 'cluster', LONE),
+    line('Three nodes, one publisher', 'cluster-latency', LONE),
+    line(`Three nodes, one publisher, ${DELAYED}`, 'cluster-latency', LONE_DELAYED),
   ]);
 }
 

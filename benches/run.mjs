@@ -24,6 +24,7 @@ const SECTIONS = {
   sessions: 12,
   startup: 7,
   cluster: 25,
+  'cluster-latency': 45,
   'cluster-sessions': 15,
   steady: 15,
   fleet: 10,

@@ -3,8 +3,11 @@
  *
  *   slow-io fsync|dsync SYNC_US ONE_WAY_US PORT,PORT,... PROGRAM ARGUMENT...
  *
- * Disk:  fsync() and fdatasync() wait for SYNC_US. With `dsync`, so do writes to a file that has O_DSYNC. This uses
- *        seccomp notifications, because Go programs ignore LD_PRELOAD.
+ * Disk:  fsync() and fdatasync() wait for SYNC_US. With `dsync`, so do pwrite() and pwritev() on a file that has O_DSYNC
+ *        or O_SYNC. A file that is opened with one of them and O_TRUNC is assumed to get one write(), and waits in
+ *        openat() instead, because intercepting write() would slow every socket.
+ *        This uses seccomp notifications, because Go programs ignore LD_PRELOAD.
+ *        If the variable SLOW_IO_SWITCH names a file, syncs wait only while that file exists.
  * Links: 127.0.0.2:PORT is forwarded to 127.0.0.1:PORT, ONE_WAY_US later in each direction.
  *
  * The server keeps this process id. A child does the waiting, so that its CPU time is not counted.
@@ -135,8 +138,13 @@ static void *proxy(void *port) {
 
 /* ---- Disk ---- */
 
+static bool is_switched_on(void) {
+  const char *file = getenv("SLOW_IO_SWITCH");
+  return !file || !access(file, F_OK);
+}
+
 static bool is_sync(const struct seccomp_notif *call) {
-  if (call->data.nr == SYS_fsync || call->data.nr == SYS_fdatasync) return true;
+  if (call->data.nr != SYS_pwrite64 && call->data.nr != SYS_pwritev) return true;
   char path[64];
   sprintf(path, "/proc/%u/fdinfo/%d", call->pid, (int)call->data.args[0]);
   FILE *info = fopen(path, "r");
@@ -153,7 +161,7 @@ static void delay_syncs(int notifications) {
     struct seccomp_notif call = {0};
     if (events && !ioctl(notifications, SECCOMP_IOCTL_NOTIF_RECV, &call)) {
       struct seccomp_notif_resp resume = {.id = call.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
-      if (is_sync(&call)) enqueue(&delayed, sync_us, &resume, sizeof resume);
+      if (is_switched_on() && is_sync(&call)) enqueue(&delayed, sync_us, &resume, sizeof resume);
       else ioctl(notifications, SECCOMP_IOCTL_NOTIF_SEND, &resume);
     }
     for (item *due; (due = take_due(&delayed)); free(due)) ioctl(notifications, SECCOMP_IOCTL_NOTIF_SEND, due->data);
@@ -164,10 +172,14 @@ static void delay_syncs(int notifications) {
 static int intercept_syncs(bool includes_writes) {
   struct sock_filter rules[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-      BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_fsync, 4, 0),
-      BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_fdatasync, 3, 0),
-      BPF_JUMP(BPF_JMP | BPF_JEQ, includes_writes ? SYS_pwrite64 : SYS_fsync, 2, 0),
-      BPF_JUMP(BPF_JMP | BPF_JEQ, includes_writes ? SYS_pwritev : SYS_fsync, 1, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_fsync, 8, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_fdatasync, 7, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ, includes_writes ? SYS_pwrite64 : SYS_fsync, 6, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ, includes_writes ? SYS_pwritev : SYS_fsync, 5, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ, includes_writes ? SYS_openat : SYS_fsync, 0, 3),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[2])),
+      BPF_STMT(BPF_ALU | BPF_AND, O_DSYNC | O_TRUNC), /* O_SYNC includes the bit of O_DSYNC */
+      BPF_JUMP(BPF_JMP | BPF_JEQ, O_DSYNC | O_TRUNC, 1, 0),
       BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW),
       BPF_STMT(BPF_RET, SECCOMP_RET_USER_NOTIF),
   };

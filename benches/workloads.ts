@@ -25,10 +25,13 @@ export const WORKLOADS = {
 
 export type WorkloadName = keyof typeof WORKLOADS;
 
-/** The rows of the two durable workloads that `mqtt` and `cluster` both report. */
-export const DURABLE_ROWS = {
+export const MANY_PUBLISHER_ROWS = {
   'durable-single rate': { title: '200 publishers, messages/s', better: 'higher' },
   'durable-single cpu': { title: '200 publishers, CPU µs' },
+} as const;
+
+export const DURABLE_ROWS = {
+  ...MANY_PUBLISHER_ROWS,
   'durable-latency rate': { title: 'One publisher, messages/s', better: 'higher' },
   'durable-latency cpu': { title: 'One publisher, CPU µs' },
 } as const;
