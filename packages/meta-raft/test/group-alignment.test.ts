@@ -88,3 +88,18 @@ it('no node is removed that the live nodes need for a quorum', async () => {
   await remove(alive);
   expect(leader.group.status().membership.voters).toEqual([leader.id]);
 });
+
+it('a removal that times out does not cancel a concurrent removal of the same node', async () => {
+  const cluster = await DriverTestCluster.start([1, 2, 3], GROUPS);
+  const leader = await leaderOfAll(cluster);
+  const [dead, alive] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
+  await dead.kill();
+  const remove = (timeoutMs: number) => leader.alignment.change([{ change: 'retire', node: dead.id }], timeoutMs);
+  cluster.wires.loses = ({ group }) => group === GROUP_IDS.mqtt;
+  const [impatient, patient] = [remove(1), remove(5_000)];
+  await expect(cluster.settled(impatient)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  cluster.wires.loses = () => false;
+  await cluster.settled(patient);
+  const rest = [leader.id, alive.id].sort().join();
+  expect(votersOf(leader)).toEqual([rest, rest]);
+});

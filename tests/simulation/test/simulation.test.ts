@@ -45,6 +45,12 @@ describe('the metadata service under chaos', () => {
     expect(reports.some(({ faults }) => faults['earlier copy'])).toBe(true);
   });
 
+  it('removes a lost node although the first attempts time out on a stalled disk', async () => {
+    const reports = await simulate({ from: 415_300 });
+    expect(violationsOf(reports)).toEqual([]);
+    expect(reports).toMatchObject([{ bitsFlipped: 1 }]);
+  });
+
   it.each([
     ['every new leader is isolated', 50000],
     ['leadership transfers fail', 51000],

@@ -63,8 +63,11 @@ export class GroupMembershipSync {
   readonly #unsubscribe: (() => void)[];
   #pass: 'none' | 'running' | 'again' = 'none';
   #timer: Timer | undefined;
-  /** Nodes being removed. They leave the other groups before they leave the first group. */
-  readonly #leaving = new Set<NodeId>();
+  /**
+   * The nodes that each change in progress removes. They leave the other groups before they leave the first group. Each
+   * change has its own entry, so that its failure does not roll back a concurrent removal of the same node.
+   */
+  readonly #leaving = new Set<readonly NodeId[]>();
   #leaderlessSinceMs: number | undefined;
   #phase: 'open' | 'closed' = 'open';
 
@@ -119,7 +122,7 @@ export class GroupMembershipSync {
       await this.#until(() => hasLiveQuorum(first, after), 2 * retryMs, unhealthy);
     const leaving = others.length === 0 ? [] : allMembers(before).filter((node) => !isMember(after, node));
     if (leaving.includes(self)) throw unavailable(`Node ${self} is the leader, and no other node can take over yet`);
-    for (const node of leaving) this.#leaving.add(node);
+    this.#leaving.add(leaving);
     try {
       const areGone = () => leadsAll() && !others.some((group) => leaving.some((node) => has(group, node)));
       await this.#until(areGone, timeoutMs, () =>
@@ -142,7 +145,7 @@ export class GroupMembershipSync {
         );
       return made;
     } finally {
-      for (const node of leaving) this.#leaving.delete(node);
+      this.#leaving.delete(leaving);
       this.schedulePass();
     }
   }
@@ -223,7 +226,7 @@ export class GroupMembershipSync {
     for (;;) {
       const { first, logger } = this.#deps;
       if (this.#phase === 'closed' || !isLocalLeader(first) || !isLocalLeader(group)) return 'done';
-      const wanted = without(first.status().membership, this.#leaving);
+      const wanted = without(first.status().membership, [...this.#leaving].flat());
       const { membership } = group.status();
       const steps = nextSteps(membership, wanted, (node) => hasCaughtUp(group, node));
       if (steps.length === 0) return nextSteps(membership, wanted, () => true).length === 0 ? 'done' : 'later';
@@ -256,9 +259,9 @@ function unavailable(why: string): MetaError {
   return new MetaError('UNAVAILABLE', `${why}. Nothing was changed; try again.`);
 }
 
-function without(membership: Membership, nodes: ReadonlySet<NodeId>): Membership {
-  if (nodes.size === 0) return membership;
-  const stays = (node: NodeId) => !nodes.has(node);
+function without(membership: Membership, nodes: readonly NodeId[]): Membership {
+  if (nodes.length === 0) return membership;
+  const stays = (node: NodeId) => !nodes.includes(node);
   return { ...membership, voters: membership.voters.filter(stays), learners: membership.learners.filter(stays) };
 }
 
