@@ -15,29 +15,29 @@ interface Scenario {
 }
 
 const scenarios: Readonly<Record<string, Scenario>> = {
-  'leaves QoS 0': {
+  'unsubscribes from a wildcard, and keeps an exact filter at QoS 0': {
     has: { 'a/#': 2, 'a/b': 0 },
     unsubscribes: 'a/#',
   },
-  'leaves QoS 0 of a wider one': {
+  'unsubscribes from an exact filter, and keeps a wildcard at QoS 0': {
     has: { 'a/+': 0, 'a/b': 1 },
     unsubscribes: 'a/b',
   },
-  'leaves QoS 1': {
+  'unsubscribes from a wildcard, and keeps an exact filter at QoS 1': {
     has: { 'a/#': 1, 'a/b': 1 },
     unsubscribes: 'a/#',
   },
-  'leaves one that was QoS 0': {
+  'raises an exact filter from QoS 0 to 1, and unsubscribes from a wildcard': {
     has: { 'a/#': 1, 'a/b': 0 },
     subscribes: [['a/b', 1]],
     unsubscribes: 'a/#',
   },
-  'ends one that was lowered': {
+  'lowers a wildcard to QoS 0, and unsubscribes from it': {
     has: { 'a/#': 1, 'a/b': 0 },
     subscribes: [['a/#', 0]],
     unsubscribes: 'a/#',
   },
-  'ends one that was raised again': {
+  'lowers a wildcard to QoS 0, raises it again, and unsubscribes from it': {
     has: { 'a/#': 1, 'a/b': 0 },
     subscribes: [
       ['a/#', 0],
@@ -45,14 +45,14 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     ],
     unsubscribes: 'a/#',
   },
-  'has a new one for the old one': { has: { 'a/#': 1 }, subscribes: [['a/b', 1]], unsubscribes: 'a/#' },
-  'adds QoS 1 to QoS 0': { has: { 'a/#': 0 }, subscribes: [['a/b', 1]] },
-  'adds QoS 1 to QoS 0 for a moment': { has: { 'a/#': 0 }, subscribes: [['a/b', 1]], unsubscribes: 'a/b' },
-  'wants it for itself': { has: { 'a/b': 1 }, subscribes: [['$exclusive/a/b', 1]] },
-  'wants it for itself, at QoS 0': { has: { 'a/b': 1 }, subscribes: [['$exclusive/a/b', 0]] },
-  'wants it for itself, at QoS 1': { has: { 'a/b': 0 }, subscribes: [['$exclusive/a/b', 1]] },
-  'shares it again, at QoS 0': { has: { '$exclusive/a/b': 1 }, subscribes: [['a/b', 0]] },
-  'shares it again, at QoS 1': { has: { '$exclusive/a/b': 0 }, subscribes: [['a/b', 1]] },
+  'replaces a wildcard with an exact filter': { has: { 'a/#': 1 }, subscribes: [['a/b', 1]], unsubscribes: 'a/#' },
+  'adds a filter at QoS 1 to one at QoS 0': { has: { 'a/#': 0 }, subscribes: [['a/b', 1]] },
+  'adds a filter at QoS 1 to one at QoS 0, and unsubscribes from it': { has: { 'a/#': 0 }, subscribes: [['a/b', 1]], unsubscribes: 'a/b' },
+  'makes its subscription exclusive': { has: { 'a/b': 1 }, subscribes: [['$exclusive/a/b', 1]] },
+  'makes its subscription exclusive, and lowers it to QoS 0': { has: { 'a/b': 1 }, subscribes: [['$exclusive/a/b', 0]] },
+  'makes its subscription exclusive, and raises it to QoS 1': { has: { 'a/b': 0 }, subscribes: [['$exclusive/a/b', 1]] },
+  'makes its subscription non-exclusive, and lowers it to QoS 0': { has: { '$exclusive/a/b': 1 }, subscribes: [['a/b', 0]] },
+  'makes its subscription non-exclusive, and raises it to QoS 1': { has: { '$exclusive/a/b': 0 }, subscribes: [['a/b', 1]] },
 };
 
 const cases = Object.entries(scenarios).flatMap(([change, scenario]) =>

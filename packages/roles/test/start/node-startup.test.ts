@@ -53,14 +53,16 @@ it('startup does not fail if another broker takes over before this one is ready'
 
 it('waits while the other nodes hold an election', async () => {
   const clock = new ManualClock();
-  const node = { ...createNode().node, clock };
+  const { node: base, warnings } = createNode();
+  const node = { ...base, clock };
   let isElected = false;
   node.health.bind('metadata', () => (isElected ? { ok: true } : { ok: false, reason: 'no leader is known' }));
   const ready = reportReady(node, { update: async () => {} } as unknown as NodeRegistration);
-  await clock.advanceAndSettle(1_000);
+  const state = () => Promise.race([ready.then(() => 'ready'), clock.advanceAndSettle(1_000).then(() => 'waiting')]);
+  expect(await state()).toBe('waiting');
   isElected = true;
-  await clock.advanceAndSettle(1_000);
-  await ready;
+  expect(await state()).toBe('ready');
+  expect(warnings).toEqual([]);
 });
 
 it('stops waiting for readiness when the node is told to stop', async () => {

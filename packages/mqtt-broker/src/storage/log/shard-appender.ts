@@ -1,7 +1,7 @@
 // Batches appends to shards and reports their outcomes in order.
 //
-// Each topic maps to a fixed shard (topic-partitioner.ts), so shard order implies topic order. The publications of one
-// event-loop iteration form one append per shard, and storage groups appends into fewer fsyncs.
+// The caller chooses the shard, by topic or by publisher (message-shards.ts), and order holds within a shard. The
+// publications of one event-loop iteration form one append per shard, and storage groups appends into fewer fsyncs.
 //
 // Invariants:
 //   - onStored is called in offset order, which is the order of enqueue() and enqueueAfterPending().
