@@ -12,14 +12,11 @@ import { dialSocket } from '../src/mqtt/dial-socket.js';
 import { hasKafkaMock, KafkaMock } from './kafka-mock.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 
-/** The clock speed-up for long timeouts. */
-const SPEED = 20;
-const fastClock: Clock = {
-  now: () => systemClock.now() * SPEED,
-  wallTime: () => systemClock.wallTime(),
-  setTimer: (delayMs, fire) => systemClock.setTimer(delayMs / SPEED, fire),
-  setImmediate: (fire) => systemClock.setImmediate(fire),
-};
+/** Shortens the chosen timers. The others keep their length, because the mock must respond within them. */
+const speedingUp = (isChosen: (delayMs: number) => boolean): Clock => ({
+  ...systemClock,
+  setTimer: (delayMs, fire) => systemClock.setTimer(isChosen(delayMs) ? delayMs / 20 : delayMs, fire),
+});
 const numbered = (from: number, count: number, more = {}) =>
   Array.from({ length: count }, (_, at) =>
     sinkMessage(String(from + at), { topic: 'plant', source: `sensors/${(from + at) % 7}`, ...more }),
@@ -113,9 +110,12 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
 
   it('gets unacknowledged messages again in the next session', async () => {
     await kafka.do('create late 1');
-    const sink = sinkTo(['late'], fastClock);
+    let isHung = false;
+    const clock = speedingUp(() => isHung);
+    const sink = sinkTo(['late'], clock);
     await sink.check();
     kafka.hang();
+    isHung = true;
     const batch = [sinkMessage('x', { topic: 'late' })];
     await expect(write(sink, batch)).rejects.toThrow('the Kafka broker did not respond within 30 s');
     kafka.resume();
@@ -141,6 +141,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
   it('defers messages for a missing configured topic, and rejects those for other missing topics', async () => {
     await kafka.do('create missing 1');
     await kafka.do('break missing 3');
+    const fastClock = speedingUp((delayMs) => delayMs <= 1000); // the pauses between retries
     const batch = [sinkMessage('x', { topic: 'missing' })];
     expect(await write(sinkTo([], fastClock), batch)).toEqual(
       new Map([[0, expect.stringContaining('the Kafka topic missing')]]),

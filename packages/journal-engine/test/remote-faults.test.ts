@@ -6,7 +6,7 @@ import path from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
-import { systemClock } from '@robustmq/stdx/clock';
+import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import {
   type AppendOptions,
@@ -45,6 +45,16 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
     () => 'resolved',
     (error: { code: string }) => error.code,
   );
+}
+
+/** Advances the client's clock until the call settles. With a real timeout, the calls that must succeed could fail. */
+async function codeAsTimePasses(clientClock: ManualClock, call: Promise<unknown>): Promise<string | undefined> {
+  let code: string | undefined;
+  void codeOf(call).then((settled) => {
+    code = settled;
+  });
+  await until(() => code, { step: () => clientClock.advanceAndSettle(50) });
+  return code;
 }
 
 /** A storage that runs a test hook before each append. */
@@ -91,11 +101,11 @@ async function serve(storage: ShardStorage, options: Omit<JournalServerOptions, 
   return server;
 }
 
-async function tested(options: Partial<RemoteStorageOptions> = {}) {
+async function tested(options: Partial<RemoteStorageOptions> = {}, clientClock: Clock = clock) {
   const meta = createMemoryMeta();
   const storage = new TestedStorage({ clock });
   const server = await serve(storage);
-  const remote = await remoteOf(() => [server.node], { clock, meta, options });
+  const remote = await remoteOf(() => [server.node], { clock: clientClock, meta, options });
   opened.push(() => remote.close());
   const shard = await register(meta, storage, { name: 'shard' });
   return { meta, storage, server, remote, shard };
@@ -265,22 +275,26 @@ describe('when a node rejects a request', () => {
 
 describe('when a node is offline or unresponsive', () => {
   it('appends fail with UNAVAILABLE if they reached no node, and UNKNOWN_OUTCOME if they may have', async () => {
-    const { storage, server, remote, shard } = await tested({ appendTimeoutMs: 400, attemptTimeoutMs: 100 });
+    const manual = new ManualClock();
+    const { storage, server, remote, shard } = await tested({}, manual);
     await remote.append(shard, [record('a')]);
     storage.before = () => new Promise(() => {}); // never responds
-    expect(await codeOf(remote.append(shard, [record('silent')]))).toBe('UNKNOWN_OUTCOME');
+    expect(await codeAsTimePasses(manual, remote.append(shard, [record('silent')]))).toBe('UNKNOWN_OUTCOME');
     server.kill();
-    expect(await codeOf(remote.probe(1000))).toBe('UNAVAILABLE'); // the end of the connection has been noticed
-    expect(await codeOf(remote.append(shard, [record('nobody')]))).toBe('UNAVAILABLE');
+    expect(await codeAsTimePasses(manual, remote.probe(1000))).toBe('UNAVAILABLE'); // the client notices the end
+    expect(await codeAsTimePasses(manual, remote.append(shard, [record('nobody')]))).toBe('UNAVAILABLE');
     storage.before = () => undefined;
     expect(await texts(storage, shard)).toEqual(['a']);
   });
 
   it('other calls fail with UNAVAILABLE', async () => {
-    const { server, remote, shard } = await tested({ requestTimeoutMs: 300, attemptTimeoutMs: 100 });
+    const manual = new ManualClock();
+    const { server, remote, shard } = await tested({}, manual);
     server.kill();
-    await expect(remote.describeShard(shard)).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'later' });
-    await expect(remote.probe(100)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    const described = remote.describeShard(shard);
+    await codeAsTimePasses(manual, described);
+    await expect(described).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'later' });
+    expect(await codeAsTimePasses(manual, remote.probe(100))).toBe('UNAVAILABLE');
     const nobody = remoteOf(() => [], { clock, meta: createMemoryMeta(), options: { requestTimeoutMs: 50 } });
     await expect(nobody).rejects.toMatchObject({
       code: 'UNAVAILABLE',
@@ -289,11 +303,13 @@ describe('when a node is offline or unresponsive', () => {
   });
 
   it('a stopping node passes no further call to its storage, even if the client reconnects', async () => {
-    const { storage, server, remote, shard } = await tested({ appendTimeoutMs: 1000, requestTimeoutMs: 300 });
+    const manual = new ManualClock();
+    const { storage, server, remote, shard } = await tested({}, manual);
     await remote.append(shard, [record('a')]);
     server.closeService();
-    expect(await codeOf(remote.createShard('late', { cleanup: 'keep' }))).toBe('UNAVAILABLE');
-    expect(['UNAVAILABLE', 'UNKNOWN_OUTCOME']).toContain(await codeOf(remote.append(shard, [record('late')])));
+    expect(await codeAsTimePasses(manual, remote.createShard('late', { cleanup: 'keep' }))).toBe('UNAVAILABLE');
+    const late = await codeAsTimePasses(manual, remote.append(shard, [record('late')]));
+    expect(['UNAVAILABLE', 'UNKNOWN_OUTCOME']).toContain(late);
     expect(await storage.listShards('')).toEqual(['shard']);
     expect(await texts(storage, shard)).toEqual(['a']);
   });
@@ -326,7 +342,8 @@ describe('when a node is offline or unresponsive', () => {
     const meta = createMemoryMeta();
     const storage = new TestedStorage({ clock });
     const { node } = await serve(storage, { windowBytes: 10_000 });
-    const remote = await remoteOf(() => [node], { clock, meta, options: { appendTimeoutMs: 400 } });
+    const manual = new ManualClock();
+    const remote = await remoteOf(() => [node], { clock: manual, meta });
     opened.push(() => remote.close());
     const written = await register(meta, storage, { name: 'written' });
     const behind = await register(meta, storage, { name: 'behind', uid: 2 });
@@ -343,9 +360,10 @@ describe('when a node is offline or unresponsive', () => {
     const first = codeOf(remote.append(written, [{ payload: Buffer.alloc(6000, 'a') }]));
     await reached;
     const second = codeOf(remote.append(behind, [{ payload: Buffer.alloc(6000, 'b') }])); // the window is full
+    await codeAsTimePasses(manual, Promise.all([first, second]));
     expect([await first, await second]).toEqual(['UNKNOWN_OUTCOME', 'UNAVAILABLE']);
     release();
-    await remote.append(behind, [record('again')]);
+    expect(await codeAsTimePasses(manual, remote.append(behind, [record('again')]))).toBe('resolved');
     expect(await texts(storage, behind)).toEqual(['again']);
   });
 

@@ -2,7 +2,8 @@
 
 import { EventEmitter, once } from 'node:events';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { systemClock } from '@robustmq/stdx/clock';
+import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import {
   type AppendRecord,
@@ -25,15 +26,15 @@ afterEach(async () => {
 const clock = systemClock;
 const record = (text: string): AppendRecord => ({ payload: Buffer.from(text) });
 
-async function serve(storage: ShardStorage): Promise<JournalServer> {
-  const server = await JournalServer.start(storage, { clock });
+async function serve(storage: ShardStorage, serverClock: Clock = clock): Promise<JournalServer> {
+  const server = await JournalServer.start(storage, { clock: serverClock });
   opened.push(() => server.close());
   return server;
 }
 
 describe('a tail', () => {
-  async function linked(storage: ShardStorage): Promise<NodeConnection> {
-    const node: JournalNode = (await serve(storage)).node;
+  async function linked(storage: ShardStorage, serverClock?: Clock): Promise<NodeConnection> {
+    const node: JournalNode = (await serve(storage, serverClock)).node;
     const options = resolveRemoteStorageOptions({ clusterName: CLUSTER });
     const link = new NodeConnection(node, options, { clock, prng: createPrng('tail') });
     opened.push(() => link.close());
@@ -47,26 +48,12 @@ describe('a tail', () => {
     const { tail } = await linked(storage);
     const records: number[] = [];
     const ends: number[] = [];
-    let wake = () => {};
-    const until = (holds: () => boolean) =>
-      new Promise<void>((resolve) => {
-        wake = () => {
-          if (holds()) resolve();
-        };
-        wake();
-      });
     const id = tail.subscribe({
       shard,
       from: 2,
       creditBytes: 2500,
-      onEnd: (end) => {
-        ends.push(end);
-        wake();
-      },
-      onRecords: (page) => {
-        records.push(...page.records.map(({ offset }) => offset));
-        wake();
-      },
+      onEnd: (end) => void ends.push(end),
+      onRecords: (page) => void records.push(...page.records.map(({ offset }) => offset)),
       onError: () => {},
     });
     await until(() => records.length >= 3 && ends.length > 0);
@@ -90,37 +77,25 @@ describe('a tail', () => {
     const storage = new CountingStorage({ clock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await storage.append(shard, [record('before')]);
-    const { tail } = await linked(storage);
-    const followers = 5;
-    const seen: string[][] = [];
-    let pages = 0;
-    let wake = () => {};
-    const all = (count: number) =>
-      new Promise<void>((resolve) => {
-        wake = () => {
-          if (seen.length === followers && seen.every((texts) => texts.length === count)) resolve();
-        };
-        wake();
-      });
-    for (let follower = 0; follower < followers; follower++) {
-      const texts: string[] = [];
-      seen.push(texts);
-      const onRecords = ({ records }: { readonly records: readonly StoredRecord[] }) => {
-        texts.push(...records.map(({ payload }) => payload.toString()));
-        pages++;
-        wake();
-      };
+    const serverClock = new ManualClock();
+    const { tail } = await linked(storage, serverClock);
+    const followers = Array.from({ length: 5 }, (): string[][] => []);
+    for (const pages of followers) {
+      const onRecords = ({ records }: { readonly records: readonly StoredRecord[] }) =>
+        void pages.push(records.map(({ payload }) => payload.toString()));
       tail.subscribe({ shard, from: 0, creditBytes: 1e6, onEnd: () => {}, onRecords, onError: () => {} });
     }
-    await all(1);
-    for (let i = 0; i < 100; i++) {
-      await storage.append(shard, [record(`${i}`)]);
-      await new Promise((resolve) => setImmediate(resolve));
+    const allHave = (text: string) => until(() => followers.every((pages) => pages.flat().includes(text)));
+    await allHave('before');
+    const texts = Array.from({ length: 100 }, (_, i) => `${i}`);
+    for (const text of texts) {
+      await storage.append(shard, [record(text)]);
+      await serverClock.advanceAndSettle(0);
     }
-    await all(101);
-    expect(seen[0]?.slice(1)).toEqual(Array.from({ length: 100 }, (_, i) => `${i}`));
-    expect(reads * 3).toBeLessThan(pages);
-    expect(pages).toBeLessThan(followers * 50);
+    serverClock.advance(5); // the batching delay
+    await allHave('99');
+    expect(followers).toEqual(followers.map(() => [['before'], texts]));
+    expect(reads).toBe(2);
   });
 
   it('returns NOT_YET beyond the log end, and notifies listeners when the node stops', async () => {
@@ -157,20 +132,18 @@ async function twoClientsOfOneShard() {
 it('watch() receives the records of other clients, and a read does not return them after a trim', async () => {
   const { own, peer, shard } = await twoClientsOfOneShard();
   const pages: string[] = [];
-  let notify = () => {};
-  const notified = () =>
-    new Promise<void>((resolve) => {
-      notify = resolve;
-    });
-  const subscribed = notified();
+  let isSubscribed = false;
   own.watch(shard, {
-    onEnd: () => notify(),
+    onEnd: () => {
+      isSubscribed = true;
+    },
     onPage: ({ from, records }) => void pages.push(`${from} ${records.map(({ payload }) => payload).join()}`),
     demand: () => 'immediate',
   });
-  await subscribed;
+  await until(() => isSubscribed);
   await own.append(shard, [record('own')]);
-  await Promise.all([notified(), peer.append(shard, [record('a'), record('b')])]);
+  await peer.append(shard, [record('a'), record('b')]);
+  await until(() => pages.length > 0);
   expect(pages).toEqual(['2 a,b']);
   await peer.trim(shard, parseOffset(4));
   const read = own.read(shard, { from: parseOffset(2), maxRecords: 1, maxBytes: 1 });

@@ -3,9 +3,13 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { call, type SocketNode, SocketNodes, voters } from './socket-nodes.js';
+import { call, type SocketNode, SocketNodes, type StartOptions, voters } from './socket-nodes.js';
+
+/** Longer than any test. */
+const START_TIMEOUT_MS = 600_000;
 
 let nodes: SocketNodes;
 
@@ -34,6 +38,17 @@ function recording(lines: string[]): Logger {
     lines.push(`${text} ${JSON.stringify(fields)}`);
   };
   return { ...nullLogger, info: note, warn: note, error: note };
+}
+
+/** Returns options with which a start times out only after the node has logged a matching line. */
+function timingOutAfter(pattern: RegExp): StartOptions {
+  const lines: string[] = [];
+  let skippedMs = 0;
+  const now = () => {
+    if (lines.some((line) => pattern.test(line))) skippedMs += START_TIMEOUT_MS;
+    return systemClock.now() + skippedMs;
+  };
+  return { logger: recording(lines), clock: { ...systemClock, now }, startTimeoutMs: START_TIMEOUT_MS };
 }
 
 describe('fresh nodes with one list of peers', () => {
@@ -69,8 +84,8 @@ describe('fresh nodes with one list of peers', () => {
   it('do not bootstrap with a node that has a different list', async () => {
     const [one, two, three_] = await three();
     const early = [
-      nodes.start(one, [one, two, three_], { startTimeoutMs: 700 }),
-      nodes.start(two, [one, two], { startTimeoutMs: 700 }),
+      nodes.start(one, [one, two, three_], timingOutAfter(/its list of peers/)),
+      nodes.start(two, [one, two], timingOutAfter(/its list of peers/)),
     ];
     const [first] = await Promise.allSettled(early);
     expect(first).toMatchObject({
@@ -272,10 +287,8 @@ describe('a directory without an incarnation', () => {
     const forger = await nodes.again(wiped);
     const forged = { ...identities[2], incarnation: '0123456789abcdef', begun: undefined };
     await writeFile(join(three_.directory, 'meta.json'), `${JSON.stringify(forged)}\n`);
-    const lines: string[] = [];
-    const options = { logger: recording(lines), startTimeoutMs: 1_500 };
+    const options = timingOutAfter(/a peer refuses this node.*different data directory/);
     await expect(nodes.start(forger, [one, two, forger], options)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-    expect(lines.some((line) => /a peer refuses this node.*different data directory/.test(line))).toBe(true);
     expect(await one.service?.client.get('k')).toMatchObject({ value: Buffer.from('x') });
   }, 60_000);
 });

@@ -73,7 +73,8 @@ describe('a cluster with certificates on every port', () => {
     services.push(...(await Promise.all(starting)));
     const endpoints = Object.values(peers);
 
-    const known = connect({ endpoints, credentials: (await tlsOf(authority, 'a broker')).client });
+    const { client: credentials } = await tlsOf(authority, 'a broker');
+    const known = connect({ endpoints, credentials, requestTimeoutMs: 30_000 });
     await known.put('k', Buffer.from('v'));
     expect(await known.get('k')).toMatchObject({ value: Buffer.from('v') });
 

@@ -24,7 +24,7 @@ await runMain(async (context) => {
   }
   const log = createLogger({ log: { level: 'info', format: 'json' } });
   const steps = new StartupShutdownSequence({ deadlineMs: 10_000, log, signal: context.stopSignal });
-  context.adopt({ log, shutdownDeadlineMs: 700, activity: () => steps.activity });
+  context.adopt({ log, shutdownDeadlineMs: mode === 'hang' ? 700 : 30_000, activity: () => steps.activity });
   if (mode === 'fault') void Promise.reject(new RangeError('surprise'));
   await steps.step({ number: 1, name: 'something' }, {}, async () => {
     await wait(50);

@@ -96,7 +96,8 @@ withPostgres('postgres', () => {
   });
 
   describe('that stalls', () => {
-    const limits = { connectTimeoutMs: 400, appendTimeoutMs: 800 };
+    // The driver uses real timers, and the limits also apply to the statements that must succeed.
+    const limits = { connectTimeoutMs: 2_000, appendTimeoutMs: 4_000 };
     const all = { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 };
 
     it('times out when it is unresponsive, without repeating applied appends', async () => {
@@ -195,7 +196,7 @@ withPostgres('postgres', () => {
       const other = new Client(server.url);
       await other.connect();
       await other.query(`CREATE FUNCTION large.rest() RETURNS trigger LANGUAGE plpgsql AS $$
-        BEGIN PERFORM pg_sleep(1); RETURN OLD; END $$`);
+        BEGIN PERFORM pg_sleep(5); RETURN OLD; END $$`);
       await other.query('CREATE TRIGGER slow BEFORE DELETE ON large.shard FOR EACH ROW EXECUTE FUNCTION large.rest()');
       await other.end();
       await storage.deleteShard(shard);

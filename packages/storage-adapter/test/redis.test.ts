@@ -264,7 +264,8 @@ withRedis('redis', () => {
   });
 
   it('times out on an unresponsive server, and duplicates nothing when it recovers', async () => {
-    const limits = { connectTimeoutMs: 300, appendTimeoutMs: 600 };
+    // The driver uses real timers, and the limits also apply to the commands that must succeed.
+    const limits = { connectTimeoutMs: 2_000, appendTimeoutMs: 4_000 };
     await using storage = await openRedisStorage(
       { url: server.url, prefix: 'silent:', ...limits },
       { clock: systemClock },

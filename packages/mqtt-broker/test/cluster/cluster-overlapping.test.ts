@@ -47,12 +47,28 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   },
   'replaces a wildcard with an exact filter': { has: { 'a/#': 1 }, subscribes: [['a/b', 1]], unsubscribes: 'a/#' },
   'adds a filter at QoS 1 to one at QoS 0': { has: { 'a/#': 0 }, subscribes: [['a/b', 1]] },
-  'adds a filter at QoS 1 to one at QoS 0, and unsubscribes from it': { has: { 'a/#': 0 }, subscribes: [['a/b', 1]], unsubscribes: 'a/b' },
+  'adds a filter at QoS 1 to one at QoS 0, and unsubscribes from it': {
+    has: { 'a/#': 0 },
+    subscribes: [['a/b', 1]],
+    unsubscribes: 'a/b',
+  },
   'makes its subscription exclusive': { has: { 'a/b': 1 }, subscribes: [['$exclusive/a/b', 1]] },
-  'makes its subscription exclusive, and lowers it to QoS 0': { has: { 'a/b': 1 }, subscribes: [['$exclusive/a/b', 0]] },
-  'makes its subscription exclusive, and raises it to QoS 1': { has: { 'a/b': 0 }, subscribes: [['$exclusive/a/b', 1]] },
-  'makes its subscription non-exclusive, and lowers it to QoS 0': { has: { '$exclusive/a/b': 1 }, subscribes: [['a/b', 0]] },
-  'makes its subscription non-exclusive, and raises it to QoS 1': { has: { '$exclusive/a/b': 0 }, subscribes: [['a/b', 1]] },
+  'makes its subscription exclusive, and lowers it to QoS 0': {
+    has: { 'a/b': 1 },
+    subscribes: [['$exclusive/a/b', 0]],
+  },
+  'makes its subscription exclusive, and raises it to QoS 1': {
+    has: { 'a/b': 0 },
+    subscribes: [['$exclusive/a/b', 1]],
+  },
+  'makes its subscription non-exclusive, and lowers it to QoS 0': {
+    has: { '$exclusive/a/b': 1 },
+    subscribes: [['a/b', 0]],
+  },
+  'makes its subscription non-exclusive, and raises it to QoS 1': {
+    has: { '$exclusive/a/b': 0 },
+    subscribes: [['a/b', 1]],
+  },
 };
 
 const cases = Object.entries(scenarios).flatMap(([change, scenario]) =>

@@ -11,7 +11,8 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
-import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
@@ -35,8 +36,9 @@ const server = await authority.issue({ commonName: 'server', hosts: ['localhost'
 const files = await toFiles({ cert: server.cert, key: server.key });
 const silent = { getChild: () => silent, debug() {}, info() {}, warn() {}, error() {} };
 
-function open(limits: LimitOptions = {}, listeners: readonly ListenerOptions[] = []) {
+function open(limits: LimitOptions = {}, listeners: readonly ListenerOptions[] = [], clock: Clock = systemClock) {
   return createBroker({
+    clock,
     logger: {},
     limits,
     storage: new MemoryShardStorage({ clock: systemClock }),
@@ -131,9 +133,10 @@ whereQuicRuns('QUIC', () => {
   });
 
   it('closes a client that opens no stream in time', async () => {
-    await using broker = await open({ connectTimeoutMs: 300 });
+    const clock = new ManualClock({ wallTimeMs: Date.now() });
+    await using broker = await open({ connectTimeoutMs: 60_000 }, [], clock);
     const client = await dial(broker.addresses[0]?.port ?? 0, 'mqtt', { keepAliveIntervalTime: 50 });
-    await client.connection.closedP;
+    await until(() => client.connection.closed, { step: () => clock.advanceAndSettle(1000) });
     await client.destroy({ force: true });
   });
 
