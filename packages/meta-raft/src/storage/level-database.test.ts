@@ -17,6 +17,20 @@ afterEach(() => {
   fs.rmSync(directory, { recursive: true });
 });
 
+it('creates the database again after a power loss in its first open, but never one that has data', async () => {
+  const loseFirstManifest = () => {
+    fs.writeFileSync(join(directory, 'CURRENT'), 'MANIFEST-000001\n');
+    fs.writeFileSync(join(directory, 'MANIFEST-000001'), '');
+  };
+  loseFirstManifest();
+  fs.writeFileSync(join(directory, '000003.log'), '');
+  const db = await openLevelDatabase(directory);
+  await db.batch([{ type: 'put', key: 'key', value: Buffer.from('value') }], { sync: true });
+  await db.close();
+  loseFirstManifest();
+  await expect(openLevelDatabase(directory)).rejects.toMatchObject({ code: 'DAMAGED' });
+});
+
 (process.platform === 'linux' ? describe : describe.skip)('the state in LevelDB', () => {
   it('is synced by the kernel', async () => {
     const db = await openLevelDatabase(directory);

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 import { requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { breakFileLock, guardWrite } from '@robustmq/wal';
-import { type BatchOperation, writeLevelBatch } from '@robustmq/wal/internal';
+import { type BatchOperation, undoInterruptedCreation, writeLevelBatch } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isShortage, shortageError } from './disk-full-errors.js';
@@ -34,6 +34,7 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
   const { default: level } = await import('level');
   try {
     requireSpareDescriptors();
+    await undoInterruptedCreation(directory);
   } catch (error) {
     throw openingFailed(directory, error);
   }

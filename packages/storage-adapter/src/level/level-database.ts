@@ -7,7 +7,7 @@
 // LevelDB's own lock belongs to the process and compares paths as text, and a refused open releases it. So the
 // directory lock is taken first, and is also held while the database reopens.
 
-import { readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
+import { readdir, readFile, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -15,7 +15,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { breakFileLock, type DiskLock, guardWrite, nodeDisk } from '@robustmq/wal';
-import { type BatchOperation, diskSpaceOf, writeLevelBatch } from '@robustmq/wal/internal';
+import { type BatchOperation, diskSpaceOf, undoInterruptedCreation, writeLevelBatch } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
 import { type KeyRange, kindRange } from './level-keys.js';
@@ -293,19 +293,6 @@ export class LevelDatabase {
   #create(): Level<Buffer, Buffer> {
     return new this.#levelClass<Buffer, Buffer>(this.#options.directory, ENCODINGS);
   }
-}
-
-/**
- * LevelDB 1.20 does not sync its first manifest, and replaces it before the first open returns. A database that still
- * names it has never stored anything, and is created anew once CURRENT is gone.
- */
-async function undoInterruptedCreation(directory: string): Promise<void> {
-  const current = join(directory, 'CURRENT');
-  if ((await readFile(current, 'latin1').catch(() => '')) !== 'MANIFEST-000001\n') return;
-  // LevelDB's repair tool writes the same name.
-  for (const name of await readdir(directory))
-    if (/\.(log|ldb|sst)$/.test(name) && (await stat(join(directory, name))).size > 0) return;
-  await rm(current);
 }
 
 /** Returns whether there were any. The database must be closed. */
