@@ -1,7 +1,4 @@
 // Copies the content of a message where it passes between an application and the broker, so that each has its own.
-//
-// Most small copies are garbage within an event-loop iteration. They stay out of Node's Buffer pool, because every queued
-// message there would retain the copies beside it.
 
 import { markAsUntransferable } from 'node:worker_threads';
 import type { MessageProperties } from './packets.js';
@@ -19,30 +16,40 @@ const BLOCK_BYTES = Math.max(Buffer.poolSize, 2 * INLINE_PAYLOAD_BYTES_MAX);
 const ALIGNMENT = 8;
 
 function allocateBlock(): Buffer {
-  const block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+  const fresh = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   try {
-    markAsUntransferable(block.buffer); // a transfer to a thread would empty the other copies
+    markAsUntransferable(fresh.buffer); // a transfer to a thread would empty the other copies
   } catch {
     // Bun 1.3 does not implement it.
   }
-  return block;
+  return fresh;
+}
+
+let block: Buffer = Buffer.alloc(0);
+let used = 0;
+
+/**
+ * Most small copies are garbage within an event-loop iteration. They stay out of Node's Buffer pool, because every queued
+ * message there would retain the copies beside it.
+ */
+function copyToBlock(bytes: Buffer): Buffer {
+  const { length } = bytes;
+  if (length === 0 || length > INLINE_PAYLOAD_BYTES_MAX) return tightCopy(bytes);
+  if (used + length > block.length) {
+    block = allocateBlock();
+    used = 0;
+  }
+  const copy = block.subarray(used, used + length);
+  used += Math.ceil(length / ALIGNMENT) * ALIGNMENT;
+  copy.set(bytes);
+  return copy;
 }
 
 class Copier {
-  #block: Buffer = Buffer.alloc(0);
-  #used = 0;
+  readonly bytes: (bytes: Buffer) => Buffer;
 
-  bytes(bytes: Buffer): Buffer {
-    const { length } = bytes;
-    if (length === 0 || length > INLINE_PAYLOAD_BYTES_MAX) return tightCopy(bytes);
-    if (this.#used + length > this.#block.length) {
-      this.#block = allocateBlock();
-      this.#used = 0;
-    }
-    const copy = this.#block.subarray(this.#used, this.#used + length);
-    this.#used += Math.ceil(length / ALIGNMENT) * ALIGNMENT;
-    copy.set(bytes);
-    return copy;
+  constructor(copy: (bytes: Buffer) => Buffer) {
+    this.bytes = copy;
   }
 
   properties(properties: MessageProperties | undefined): MessageProperties | undefined {
@@ -61,6 +68,6 @@ class Copier {
 }
 
 /** Copies what an application passes in. A small copy is a view of a block, as a packet is of a read buffer. */
-export const copyIn: Copier = new Copier();
-/** Copies what an application is handed. Its blocks contain nothing that the broker reads. */
-export const copyOut: Copier = new Copier();
+export const copyIn: Copier = new Copier(copyToBlock);
+/** Copies what an application is handed. It may keep a copy for long, so each retains only its own bytes. */
+export const copyOut: Copier = new Copier(tightCopy);
