@@ -402,6 +402,46 @@ describe('what an application is handed is its own', () => {
     expect(summariesOf(stored)).toEqual(expected);
   });
 
+  it.each(Object.entries(RECEIVERS))('a small payload from %s retains no other memory', async (_name, receive) => {
+    const broker = await open({ engine: { streams: [{ name: 'all', topicFilter: 't/#' }] } });
+    const sizes = [40, 500, 4000];
+    const retained: number[] = [];
+    await receive(broker, ({ payload }) => retained.push(payload.buffer.byteLength));
+    const live = await Reader.open(streamTo(broker), 't/#', { clientId: 'live' });
+    await (await Reader.open(streamTo(broker))).publishAll(messagesOf(sizes));
+    await live.read(sizes.length);
+    await until(() => retained.length === sizes.length);
+    expect(retained).toEqual(sizes);
+  });
+
+  it('the small chunks of a stream, which its reader may decode in place', async () => {
+    const broker = await open();
+    const sent = messagesOf([20, 1100, 2100, 4000]);
+    const late = await Reader.open(streamTo(broker));
+    await late.subscribe('t/#', { qos: 0 });
+    late.stall();
+    const stream = streamTo(broker);
+    const decoder = await Reader.open(stream);
+    await decoder.subscribe('t/#', { qos: 0 });
+    stream.on('data', (chunk: Buffer) => chunk.fill(0));
+    const publisher = await Reader.open(streamTo(broker));
+    for (const message of sent) await publisher.publishAll([message]);
+    await decoder.read(sent.length);
+    expect(await late.read(sent.length)).toEqual(summariesOf(sent));
+  });
+
+  it('a clone of the packet in authorizePublish', async () => {
+    const broker = await open();
+    broker.aedes.authorizePublish = (_, packet, done) => {
+      Object.create(packet).payload = 'redacted';
+      done();
+    };
+    const sent = messagesOf([100, 5000]);
+    const reader = await Reader.open(streamTo(broker), 't/#');
+    await (await Reader.open(streamTo(broker))).publishAll(sent);
+    expect(await reader.read(sent.length)).toEqual(summariesOf(sent));
+  });
+
   it('queues.deadLetters()', async () => {
     const broker = await open();
     const sent = messagesOf(SIZES);

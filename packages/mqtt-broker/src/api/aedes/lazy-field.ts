@@ -27,8 +27,13 @@ export function defineLazy<Source extends object>(
     get.unread = undefined;
     value = assigned;
   };
+  // A clone that inherits or copies this accessor must not change the packet.
+  function assign(this: object, assigned: unknown): void {
+    if (this === packet) set(assigned);
+    else Object.defineProperty(this, name, { value: assigned, writable: true, enumerable: true, configurable: true });
+  }
   get.unread = source as Source | undefined; // set() clears it
-  Object.defineProperty(packet, name, { get, set, enumerable: true, configurable: true });
+  Object.defineProperty(packet, name, { get, set: assign, enumerable: true, configurable: true });
   Object.defineProperty(packet, inspect.custom, INSPECT);
 }
 
