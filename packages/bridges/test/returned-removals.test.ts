@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { TwoBrokers, taken } from './two-brokers.js';
 
@@ -94,18 +94,20 @@ it.each([
   expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['none', 'none']);
 });
 
-it.each([
-  ['a client', (two: TwoBrokers) => retain(two.edge, '', 0)],
-  ['an operator', (two: TwoBrokers) => two.edge.broker.admin.retained.remove('s/a', 1)],
-])('the removal by %s crosses although a remote deletion arrives first', async (_, remove) => {
-  await using two = await afterValueArrived();
-  await retain(two.cloud, '', 1);
-  await retain(two.edge, 'local', 1);
-  await two.advance(1_000);
-  await remove(two);
-  await two.advance(6_000);
-  await reconnect(two);
-  expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['none', 'none']);
+describe.each([[['']], [['', '']], [['remote', '']]])('after the remote broker has queued %j', (payloads) => {
+  it.each([
+    ['a client', (two: TwoBrokers) => retain(two.edge, '', 0)],
+    ['an operator', (two: TwoBrokers) => two.edge.broker.admin.retained.remove('s/a', 1)],
+  ])('a queued value that %s has removed is retained by neither broker', async (_, remove) => {
+    await using two = await afterValueArrived();
+    for (const payload of payloads) await retain(two.cloud, payload, 1);
+    await retain(two.edge, 'local', 1);
+    await two.advance(1_000);
+    await remove(two);
+    await two.advance(6_000);
+    await reconnect(two);
+    expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['none', 'none']);
+  });
 });
 
 it('a remote broker that has lost its state gets its values back, but not its deletions', async () => {
