@@ -17,13 +17,18 @@ const FILE = {
 };
 const MARK = 'the settings in this backup are those of the command';
 
+async function storedSettings({ directory }: { directory: string }): Promise<string> {
+  const files = join(directory, 'backup/files');
+  const name = (await readdir(files)).find((file) => file.endsWith('settings.toml'));
+  return await readFile(join(files, `${name}`), 'utf8');
+}
+
 async function backUpAndRestore({ directory }: ConfiguredServer) {
   const at = (name: string) => join(directory, name);
   const run = async (...words: string[]) => (await runCommand(words)).lines.join('\n');
   const backup = await run('backups', 'add', '--to', at('backup'), '--data-path', at('data'));
   const restore = await run('restore', '--from', at('backup'), '--data-path', at('restored'));
-  const name = (await readdir(at('backup/files'))).find((file) => file.endsWith('settings.toml'));
-  return { backup, restore, stored: await readFile(at(`backup/files/${name}`), 'utf8') };
+  return { backup, restore, stored: await storedSettings({ directory }) };
 }
 
 it('a backup stores the settings of the server, with its flags and without its secrets', async () => {
@@ -43,6 +48,19 @@ it('a backup stores the reloaded settings that wait for a restart', async () => 
   const { stored } = await backUpAndRestore(server);
   expect(stored).toContain('deny subscribe recipes/#');
   expect(stored).toContain('processes = 2');
+});
+
+it('a backup that the node creates stores the rules in effect, although a restart will remove them', async () => {
+  await using server = await ConfiguredServer.start();
+  const location = { 'backup.location': join(server.directory, 'backup') };
+  server.write({ ...location, ...FILE });
+  await server.restart();
+  const token = /rmq_\S+/.exec((await server.run('tokens add cron --role admin')).text)?.[0] ?? '';
+  server.write(location);
+  await server.run('reload');
+  const url = `http://${server.node.addresses.get('http')}`;
+  await runCommand(['backups', 'add', '--url', url], { variables: { ROBUSTMQ_TOKEN: token } });
+  expect(await storedSettings(server)).toContain('deny subscribe plant/secret/#');
 });
 
 type Run = typeof printBrokerSettings.run;

@@ -91,8 +91,7 @@ export const startBackup = defineOperation({
     const target = await configuredTarget(context);
     const meta = await context.meta();
     const { runBackup } = await import('@robustmq/backup');
-    const { app, log } = node;
-    const loaded = node.settings.requested;
+    const { loaded, app, log } = node;
     const config = context.config();
     const started = new Promise<StoredRun>((onStart, reject) => {
       const version = app.version;
