@@ -11,16 +11,23 @@ it('"why" suggests a stored rule only if that rule would decide', async () => {
     runCommand(['acls', 'add', name, rule, '--yes', '--data-path', server.node.config.data_path]);
   await addRule('00-first', 'deny all early');
   await addRule('50-last', 'deny all late');
-  const why = async (topic: string) => (await server.run(`why laptop publish ${topic}`)).text;
-  for (const topic of ['configured', 'early']) {
+  const why = async (topic: string, action = 'publish') => (await server.run(`why laptop ${action} ${topic}`)).text;
+  for (const topic of ['configured', 'early', '$SYS/x']) {
     const text = await why(topic);
     expect(text).toContain('laptop may not publish');
     expect(text).not.toContain('acls add');
   }
-  for (const topic of ['late', 'unlisted']) {
-    const [, name = '', rule = ''] = /acls add (\S+) '(.+)'/.exec(await why(topic)) ?? [];
+  for (const [topic, action] of [
+    ['late', 'publish'],
+    ['unlisted', 'publish'],
+    ['$delayed/5/later', 'publish'],
+    ['$share/group/shared', 'subscribe'],
+    ['$queue/jobs', 'subscribe'],
+    ['$exclusive/alone', 'subscribe'],
+  ] as const) {
+    const [, name = '', rule = ''] = /acls add (\S+) '(.+)'/.exec(await why(topic, action)) ?? [];
     await addRule(name, rule);
-    expect(await why(topic)).toContain('laptop may publish');
+    expect(await why(topic, action)).toContain(`laptop may ${action}`);
   }
 });
 

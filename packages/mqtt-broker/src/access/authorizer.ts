@@ -3,7 +3,7 @@
 import type { PeerAddress } from '../network/transport/transport.js';
 import { isGroupDeadLetter } from '../protocol/dead-letter-format.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
-import { isAlarm, isOwnState, isRefusedMessage, isReserved, PRESENCE } from './reserved-topics.js';
+import { isAlarm, isRefusedMessage, isReserved, isReservedFrom, PRESENCE } from './reserved-topics.js';
 import { isThenable } from './safe-callbacks.js';
 
 /** The client information that is passed to an authorizer. */
@@ -57,8 +57,7 @@ export interface Authorizer {
 
 /** The built-in rule that precedes all others: reserved topics are read-only. */
 export const reservedTopicsAuthorizer: Authorizer = {
-  mayPublish: ({ clientId }, topicName) =>
-    isReserved(topicName) && !isOwnState(clientId, topicName) ? 'deny' : 'allow',
+  mayPublish: ({ clientId }, topicName) => (isReservedFrom(clientId, topicName) ? 'deny' : 'allow'),
   maySubscribe: () => 'allow', // the filter parser rejects invalid uses of reserved prefixes
 };
 

@@ -40,6 +40,10 @@ export function isOwnState(clientId: string, topicName: string): boolean {
   return topicName.startsWith(STATES) && topicName === `${STATES}${clientId}/state`;
 }
 
+/** Returns whether the client may not publish to this topic, whatever the access rules say. */
+export const isReservedFrom = (clientId: string, topicName: string): boolean =>
+  isReserved(topicName) && !isOwnState(clientId, topicName);
+
 /** Returns whether this is a `$SYS` statistics topic, which each broker publishes only to its own clients. */
 export function isReading(topicName: string): boolean {
   return topicName.startsWith('$SYS/') && !topicName.startsWith(STATES);
