@@ -50,17 +50,17 @@ it('a backup stores the reloaded settings that wait for a restart', async () => 
   expect(stored).toContain('processes = 2');
 });
 
-it('a backup that the node creates stores the rules in effect, although a restart will remove them', async () => {
+it('a backup that the node creates stores the settings in effect, although a restart will change them', async () => {
   await using server = await ConfiguredServer.start();
   const location = { 'backup.location': join(server.directory, 'backup') };
-  server.write({ ...location, ...FILE });
+  server.write({ ...location, 'mqtt.auth.anonymous': 'nowhere' });
   await server.restart();
   const token = /rmq_\S+/.exec((await server.run('tokens add cron --role admin')).text)?.[0] ?? '';
   server.write(location);
   await server.run('reload');
   const url = `http://${server.node.addresses.get('http')}`;
   await runCommand(['backups', 'add', '--url', url], { variables: { ROBUSTMQ_TOKEN: token } });
-  expect(await storedSettings(server)).toContain('deny subscribe plant/secret/#');
+  expect(await storedSettings(server)).toContain('anonymous = "nowhere"');
 });
 
 type Run = typeof printBrokerSettings.run;
