@@ -94,7 +94,7 @@ async function section([name, className, catalogueName]) {
 /** node-runtime cannot import the broker, so the settings for the broker's options are generated into node-runtime. */
 function brokerOptions(options) {
   const tables = {};
-  for (const [, { setting, description, changes: _, ...facts }] of options) {
+  for (const [, { setting, description, appliesOnReload: _, ...facts }] of options) {
     if (setting === undefined) continue;
     const dot = setting.lastIndexOf('.');
     tables[setting.slice(0, dot)] ??= {};

@@ -15,7 +15,7 @@ const presence = z
   .strictObject({
     enabled: setting(
       z.boolean().prefault(false),
-      'Whether the state of each client, online or offline, is retained at $presence/<client id>. Set it on all nodes. See docs/presence.md.',
+      'Whether the state of each client, online or offline, is retained at $presence/<client id>. See docs/presence.md.',
     ),
     offline_expiry_seconds: setting(
       z.int().min(1).max(0xffff_ffff).prefault(86_400),
