@@ -110,6 +110,22 @@ describe.each([[['']], [['', '']], [['remote', '']]])('after the remote broker h
   });
 });
 
+it('a local removal crosses although a remote deletion arrives first, and the link then fails again', async () => {
+  await using two = await afterValueArrived();
+  await retain(two.cloud, '', 1);
+  await retain(two.edge, 'local', 1);
+  await two.advance(1_000);
+  await retain(two.edge, '', 0);
+  await two.advance(6_000);
+  two.isLineUp = true;
+  two.bridge.retryNow();
+  await two.advance(500); // the backlog has crossed, and the sync has not begun
+  expect(valueAt(two.cloud)).toBe('local');
+  two.cut();
+  await reconnect(two);
+  expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['none', 'none']);
+});
+
 it('a remote broker that has lost its state gets its values back, but not its deletions', async () => {
   await using two = await TwoBrokers.start();
   await two.startBridge({ ...BOTH, protocol_version: '3.1.1' });
