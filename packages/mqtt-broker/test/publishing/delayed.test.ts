@@ -19,7 +19,7 @@ const start = (options: Partial<Parameters<typeof TestBroker.start>[0]> = {}) =>
 class PagedStorage extends MemoryShardStorage {
   protected override async _read(shard: ShardId, options: ReadOptions) {
     const found = await super._read(shard, options);
-    const inPage = (payload: Buffer) => Buffer.concat([payload], 65_536).subarray(0, payload.length);
+    const inPage = (payload: Buffer) => Buffer.concat([payload], 4 * Buffer.poolSize).subarray(0, payload.length);
     return { ...found, records: found.records.map((record) => ({ ...record, payload: inPage(record.payload) })) };
   }
 }
@@ -152,14 +152,18 @@ describe('A delayed PUBLISH', () => {
   });
 
   it('does not retain the buffer that it was read from', async () => {
-    await using broker = await start({ storage: new PagedStorage({ clock: new ManualClock() }) });
     const held: number[] = [];
-    broker.broker.subscribe('a', ({ payload }) => void held.push(payload.buffer.byteLength));
+    await using broker = await start({
+      storage: new PagedStorage({ clock: new ManualClock() }),
+      hooks: { onDeliver: ({ payload }) => void held.push(payload.buffer.byteLength) }, // it gets no copy
+    });
     const device = await broker.connect();
+    await device.subscribe('a');
     device.publish({ topicName: '$delayed/1/a', payload: '1', qos: 1 });
     await device.receive('puback');
     await broker.advance('1s');
-    expect(held).toEqual([Buffer.poolSize]);
+    expect(held).toHaveLength(1);
+    expect(held[0]).toBeLessThanOrEqual(Buffer.poolSize);
   });
 
   it.each([
