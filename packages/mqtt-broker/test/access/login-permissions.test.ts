@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
+import { until } from '@robustmq/stdx/internal/waits';
 import { SignJWT } from 'jose';
 import { Acl } from '../../src/access/acl.js';
 import type { AclOptions } from '../../src/access/index.js';
@@ -371,10 +372,14 @@ it('a publisher renews its login for an added claim, and neither fails nor repea
   await using test = await startWithOffice();
   const office = await logIn(test, { sub: 'office' }, persistent('office'));
   await office.subscribe('#', { qos: 1 });
+  const dial = jest.spyOn(test, 'openStream');
   const client = await connectTo(() => test, { username: 'ann', password: await tokenOf(test, { tenant: 'a' }) });
   await test.broker.reconfigure({ ...BY_TENANT, rules: ['allow all open/#', ...BY_TENANT.rules] });
   const topics = ['open/1', 'a/2', 'open/3'];
-  await settled(test, Promise.all(topics.map((topicName) => client.publish({ topicName, payload: 'x', qos: 1 }))));
+  const published = Promise.all(topics.map((topicName) => client.publish({ topicName, payload: 'x', qos: 1 })));
+  // The clock stands still during the second login, because its token is verified on a real thread.
+  await until(() => dial.mock.calls.length > 1, { step: () => test.advance('1s') });
+  await published;
   expect(await received(test, office)).toEqual(topics);
   await settled(test, client.close());
 });
