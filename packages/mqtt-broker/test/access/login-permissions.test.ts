@@ -377,7 +377,7 @@ it('a publisher renews its login for an added claim, and neither fails nor repea
   await test.broker.reconfigure({ ...BY_TENANT, rules: ['allow all open/#', ...BY_TENANT.rules] });
   const topics = ['open/1', 'a/2', 'open/3'];
   const published = Promise.all(topics.map((topicName) => client.publish({ topicName, payload: 'x', qos: 1 })));
-  // The clock stands still during the second login, because its token is verified on a real thread.
+  // Do not advance the clock during the second login, because the thread pool verifies its token in real time.
   await until(() => dial.mock.calls.length > 1, { step: () => test.advance('1s') });
   await published;
   expect(await received(test, office)).toEqual(topics);
