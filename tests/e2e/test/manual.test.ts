@@ -413,6 +413,10 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     for (const page of [REFERENCE, PAGE])
       for (const line of commandsIn(root, page).filter(isRoutine))
         await reader.type(page, line, { own: { [line]: `${line.replace(/ +#.*/, '')} --data-path node1` } });
+    const drained = { 'drain 2': 'drain 1 --data-path node1' };
+    expect(await reader.type('docs/upgrade.md', 'robust-server nodes drain', { own: drained })).toContain(
+      'node 1 is draining',
+    );
     await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own: { stop: 'stop --data-path node1' } });
     expect(await first?.ended).toEqual({ code: 0 });
   }, 120_000);
