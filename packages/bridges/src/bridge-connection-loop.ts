@@ -218,7 +218,7 @@ export class Bridge {
   }
 
   async #backOff(end: unknown, signal: AbortSignal): Promise<void> {
-    const { clock, prng } = this.#deps;
+    const { clock, prng, logger } = this.#deps;
     const isContested = end instanceof BridgeError && end.code === 'TAKEN_OVER' && this.#isRepeatedTakeover();
     const why = isContested
       ? `${errorMessage(end)}, repeatedly: give each client a unique client_id`
@@ -232,6 +232,8 @@ export class Bridge {
     const waitMs = Math.max(this.#backoffMs, requestedMs);
     this.#state = { kind: isMisconfigured ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
+    if (end instanceof BridgeError && end.unredacted !== undefined)
+      logger.debug({ bridge: this.name }, `the target of a bridge answered: ${end.unredacted}`);
     const retried = this.#retried;
     using linked = new LinkedAbortController(signal, retried.signal);
     const either = linked.signal;

@@ -20,6 +20,8 @@ export type BridgeErrorCode = keyof typeof BRIDGE_ERRORS;
 export interface BridgeErrorOptions extends CodedErrorOptions {
   /** The retry delay that the target requested, in milliseconds. */
   readonly afterMs?: number | undefined;
+  /** The message with the target's answer; see Reason. */
+  readonly unredacted?: string | undefined;
 }
 
 /** Matches the TLS error codes for a certificate from an unknown CA. */
@@ -28,11 +30,13 @@ const UNKNOWN_AUTHORITY = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 /** The error class of this package. */
 export class BridgeError extends CodedError<BridgeErrorCode> {
   readonly afterMs: number | undefined;
+  readonly unredacted: string | undefined;
 
   constructor(code: BridgeErrorCode, message: string, options: BridgeErrorOptions = {}) {
     const { code: cause } = Object(options.cause) as { code?: unknown }; // may be any thrown value
     const advice = UNKNOWN_AUTHORITY.test(String(cause)) ? ': set ca to the CA certificate of the target' : '';
     super({ code, kind: BRIDGE_ERRORS[code] }, `${message}${advice}`, options);
     this.afterMs = options.afterMs;
+    this.unredacted = options.unredacted;
   }
 }

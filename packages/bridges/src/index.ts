@@ -1,6 +1,7 @@
 export { Bridge, type BridgeState } from './bridge-connection-loop.js';
 export type { BridgeStats } from './contract/bridge-stats.js';
 export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue-metadata-records.js';
+export type { Reason } from './contract/reason.js';
 export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink-interface.js';
 export { type Routed, TopicRoutes } from './contract/topic-routes.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';

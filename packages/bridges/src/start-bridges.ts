@@ -318,7 +318,9 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
           signal,
         );
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
-      return await SinkSession.open(reading, { ...session, sink }, signal);
+      const onAnswer = (topic: string, unredacted: string) =>
+        logger.debug({ bridge: name, topic }, `the target of a bridge answered: ${unredacted}`);
+      return await SinkSession.open(reading, { ...session, sink, onAnswer }, signal);
     },
   });
 }

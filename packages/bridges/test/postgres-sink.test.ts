@@ -12,8 +12,9 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { Client } from 'pg';
 import { hasPostgres, PostgresServer } from '../../storage-adapter/test/postgres-server.js';
 import { SilentWay, skipAloud, until } from '../../storage-adapter/test/servers.js';
-import { BridgeError, prepareQueues } from '../src/index.js';
+import { BridgeError, prepareQueues, type Reason } from '../src/index.js';
 import { connectionOptions } from '../src/postgres/connection-options.js';
+import { RowInserter } from '../src/postgres/insert-rows.js';
 import { PostgresSink } from '../src/postgres/postgres-sink.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 import { TwoBrokers } from './two-brokers.js';
@@ -412,6 +413,62 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await write(sink, numbered(7, 2))).toEqual(new Map([[0, why]]));
     expect(await rows()).toEqual([{ rows: 8 }]);
   });
+
+  const inTrigger = (action: string) => trigger(action).replace('NEW.celsius = 7', 'true');
+  const typed = (type: string) => `ALTER TABLE readings ALTER device TYPE ${type} USING NULL`;
+  it.each([
+    [typed('int'), 'a value of the row is invalid (SQLSTATE 22P02)'],
+    [typed('regclass'), 'the database rejects the row (SQLSTATE 42P01)'],
+    [inTrigger(`RAISE 'no %', NEW.device`), 'the database rejects the row (trigger no_sevens, SQLSTATE P0001)'],
+    [
+      inTrigger(`RAISE check_violation USING MESSAGE = NEW.device`),
+      'the database rejects the row (trigger no_sevens, SQLSTATE 23514)',
+    ],
+    [
+      inTrigger(`EXECUTE format('DELETE FROM %I', NEW.device)`),
+      'the database rejects the row (trigger no_sevens, SQLSTATE 42P01)',
+    ],
+    [inTrigger('PERFORM NEW.device::json'), 'a value of the row is invalid (trigger no_sevens, SQLSTATE 22P02)'],
+  ])('quotes a value only in the unredacted reason: %#', async (setup, why) => {
+    expect(await reasonAfter(setup)).toEqual({ why, unredacted: expect.stringMatching(/salary|json/) });
+  });
+
+  it.each([
+    [typed('varchar(3)'), 'value too long'],
+    [`ALTER TABLE readings ADD CHECK (device = 'hall')`, 'violates check constraint'],
+    ['ALTER TABLE readings ADD owner text NOT NULL', 'violates not-null constraint'],
+    [inTrigger('PERFORM NEW.kelvin'), 'has no field "kelvin"'],
+  ])('keeps the text of an error that names only the schema: %#', async (setup, text) => {
+    const reason = await reasonAfter(setup);
+    expect(reason).toEqual({ why: expect.stringContaining(text) });
+    expect(reason?.why).not.toContain('salary');
+  });
+
+  it('omits the text of an internal error, with which an extension may reject a value', async () => {
+    // A mock, because only a procedural language or an extension raises such an error at will.
+    const error = Object.assign(new Error('invalid geometry: salary'), { severity: 'ERROR', code: 'XX000' });
+    const query = async (text: string) => (text === 'INSERT' ? Promise.reject(error) : undefined);
+    const timing = { clock: systemClock, usualMs: 1000, allowance: new TransferAllowance(), hasExtraTime: false };
+    const inserter = new RowInserter(Object.assign(new Client(), { query }), 'readings', timing);
+    await expect(inserter.insert('INSERT', [{ index: 0, json: '{}' }])).rejects.toMatchObject({
+      code: 'UNREACHED',
+      message: 'the database failed to insert a row (SQLSTATE XX000)',
+      unredacted: error.message,
+    });
+  });
+
+  /** Returns the reason why a row is rejected or deferred. */
+  async function reasonAfter(setup: string): Promise<Reason | undefined> {
+    await server.ask(setup);
+    const reasons: Reason[] = [];
+    const deferrals = await sinkTo().write([sinkMessage('{}', { wildcards: ['salary'] })], {
+      signal: new AbortController().signal,
+      allowance: new TransferAllowance(),
+      storeRejected: async (refused) => void reasons.push(...refused.values()),
+    });
+    const [reason] = [...reasons, ...deferrals.values()];
+    return reason && { why: reason.why, unredacted: reason.unredacted };
+  }
 
   it('is checked without being modified', async () => {
     expect(await sinkTo().check()).toEqual([expect.stringMatching(/^connected to the database/)]);

@@ -32,7 +32,7 @@ async function start(kind: string, settings: { max_age?: string } = {}) {
   const write: Sink['write'] = async (batch, { storeRejected, mayCommit }) => {
     const payloads = batch.map(({ payload }) => String(payload));
     const isRejected = payloads.map((text) => target.isBroken || text.startsWith('bad'));
-    await storeRejected(new Map(isRejected.flatMap((is, index) => (is ? [[index, 'invalid'] as const] : []))));
+    await storeRejected(new Map(isRejected.flatMap((is, index) => (is ? [[index, { why: 'invalid' }] as const] : []))));
     if (mayCommit?.()) target.accepted.push(...payloads.filter((_, index) => !isRejected[index]));
   };
   const bridge = await two.startBridge(

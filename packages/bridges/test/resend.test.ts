@@ -23,7 +23,9 @@ describe('dead letters of a sink', () => {
       batchMax: 100,
       write: async (batch, { storeRejected }) => {
         const isRefused = ({ payload }: SinkMessage) => target.refuses(String(payload));
-        await storeRejected(new Map(batch.flatMap((one, at) => (isRefused(one) ? [[at, 'no'] as const] : []))));
+        await storeRejected(
+          new Map(batch.flatMap((one, at) => (isRefused(one) ? [[at, { why: 'no' }] as const] : []))),
+        );
         target.accepted.push(...batch.filter((one) => !isRefused(one)));
       },
       close: async () => {},

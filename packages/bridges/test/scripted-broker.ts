@@ -37,6 +37,13 @@ export class ScriptedBroker {
     this.#stream?.write(encodePublish({ ...usual, ...fields }, 5));
   }
 
+  disconnect(reasonCode: number, reasonString: string): void {
+    const { length } = reasonString;
+    this.#stream?.end(
+      Buffer.from([0xe0, length + 5, reasonCode, length + 3, 0x1f, 0, length, ...Buffer.from(reasonString)]),
+    );
+  }
+
   #acknowledge(stream: Duplex, publish: Buffer): void {
     const code = this.puback();
     const idAt = 4 + publish.readUInt16BE(2);

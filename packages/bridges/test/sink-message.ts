@@ -1,5 +1,5 @@
 import { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
-import type { Sink, SinkMessage } from '../src/index.js';
+import type { Reason, Sink, SinkMessage } from '../src/index.js';
 
 /** Creates a message for a sink. */
 export const sinkMessage = (payload: string | Buffer, more = {}) => ({
@@ -16,18 +16,19 @@ export const sinkMessage = (payload: string | Buffer, more = {}) => ({
   ...more,
 });
 
-/** Writes one batch, and returns the rejected and deferred messages. */
+/** Writes one batch, and returns the deferred messages, and the rejected ones with the text for their dead letters. */
 export async function attempt(
   sink: Sink,
   batch: readonly SinkMessage[],
   signal: AbortSignal = new AbortController().signal,
 ) {
-  const refused: [number, string][] = [];
+  const reasons: [number, Reason][] = [];
   const deferred = await sink.write(batch, {
     signal,
     allowance: new TransferAllowance(),
-    storeRejected: async (some) => void refused.push(...some),
+    storeRejected: async (some) => void reasons.push(...some),
   });
+  const refused = reasons.map(([index, { why, unredacted = why }]) => [index, unredacted] as const);
   return { refused, deferred: [...(deferred ?? [])] };
 }
 

@@ -30,7 +30,7 @@ const refuse =
   (payloads: string[]) =>
   (batch: readonly SinkMessage[], { storeRejected }: SinkWork) =>
     storeRejected(
-      new Map(batch.flatMap((one, at): [number, string][] => (payloads.includes(text(one)) ? [[at, 'too hot']] : []))),
+      new Map(batch.flatMap((one, at) => (payloads.includes(text(one)) ? [[at, { why: 'too hot' }] as const] : []))),
     );
 
 describe('messages for a sink', () => {

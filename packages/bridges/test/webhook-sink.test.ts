@@ -94,7 +94,7 @@ describe('a webhook target', () => {
   });
 
   it.each([
-    [429, { 'retry-after': '7' }, 7000, /status 429: slowly/],
+    [429, { 'retry-after': '7' }, 7000, /^status 429$/],
     [503, { 'retry-after': 'Fri, 02 Jan 2026 00:01:00 GMT' }, 60_000, /status 503/],
     [503, { 'retry-after': '999999' }, 600_000, /status 503/],
     [429, {}, undefined, /status 429/],
@@ -102,7 +102,9 @@ describe('a webhook target', () => {
   ])('throttles the bridge with status %d and %j', async (status, headers, afterMs, why) => {
     answer = () => [status, headers, 'slowly'];
     const { deferred } = await attempt(createSink(), [sinkMessage('x')]);
-    expect(deferred).toEqual([[0, { why: expect.stringMatching(why), cause: 'throttled', afterMs }]]);
+    expect(deferred).toEqual([
+      [0, { why: expect.stringMatching(why), unredacted: `status ${status}: slowly`, cause: 'throttled', afterMs }],
+    ]);
   });
 
   it.each([

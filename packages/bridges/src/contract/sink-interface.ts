@@ -4,6 +4,7 @@
 
 import type { Properties } from '@robustmq/mqtt-broker/client';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
+import type { Reason } from './reason.js';
 import type { ReadStream } from './stream-reader-interface.js';
 
 export interface SinkMessage {
@@ -42,7 +43,7 @@ export interface SinkWork {
    * checkpoints must call this before it commits a checkpoint. If the call throws, the batch fails and no message
    * counts as rejected. `deferredCount` is the number of other messages in the batch that the target has not accepted.
    */
-  readonly storeRejected: (refused: ReadonlyMap<number, string>, deferredCount?: number) => Promise<void>;
+  readonly storeRejected: (refused: ReadonlyMap<number, Reason>, deferredCount?: number) => Promise<void>;
   /**
    * A sink with checkpoints must ask this after storeRejected(). If it returns false, the checkpoint would pass held
    * messages: the sink must roll back, and gets the batch again later.
@@ -51,8 +52,7 @@ export interface SinkWork {
 }
 
 /** A temporary failure: the target has neither accepted nor rejected the message. */
-export interface Deferral {
-  readonly why: string;
+export interface Deferral extends Reason {
   /** The minimum delay before the next attempt, in milliseconds. */
   readonly afterMs?: number | undefined;
   /**

@@ -4,6 +4,7 @@
 import { type KafkaRecord, recordBytesMax } from '@robustmq/kafka-wire';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import type { Reason } from '../contract/reason.js';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { describeTopicError } from './error-codes.js';
@@ -72,12 +73,12 @@ export class KafkaSink implements Sink {
     } finally {
       signal.removeEventListener('abort', end);
     }
-    const refused = new Map<number, string>();
+    const refused = new Map<number, Reason>();
     const deferrals = new Map<number, Deferral>();
     for (const [index, record] of records.entries()) {
       const { outcome } = record;
       assert(outcome !== undefined, 'each record that was written has an outcome');
-      if (outcome.kind === 'refused') refused.set(index, outcome.why);
+      if (outcome.kind === 'refused') refused.set(index, { why: outcome.why });
       if (outcome.kind === 'deferred') {
         deferrals.set(index, outcome);
         this.#deferred.set(at(batch, index), record);

@@ -223,6 +223,7 @@ export class MqttSession {
     diagnosis.onConnecting();
     const remote = await connectRemote(this.#options, {
       ...this.#deps,
+      hasForwarded: () => this.#relay?.hasForwarded === true,
       events: {
         onPublish: (packet) => this.#withRelay((relay) => this.#receive(relay, packet)),
         onUnreadable: (packet) => this.#withRelay((relay) => relay.skip(packet)),
@@ -241,12 +242,14 @@ export class MqttSession {
   #onRemoteClosed(why: BridgeError): void {
     if (this.#closedBecause !== undefined) return;
     this.#relay?.onRemoteClosed();
-    if (why.code === 'TAKEN_OVER') this.#end(why);
-    else if (this.#remote?.hasCutUploadShort) this.close(`${why.message}${CUT_SHORT}`);
+    const { code, message, unredacted } = why;
+    if (code === 'TAKEN_OVER') this.#end(why);
+    else if (this.#remote?.hasCutUploadShort)
+      this.#end(new BridgeError('UNREACHED', `${message}${CUT_SHORT}`, { unredacted }));
     else {
       const { diagnosis } = this.#deps;
       diagnosis.onDisconnect(this.#remote?.uploadBytes);
-      this.#end(new BridgeError(why.code, diagnosis.explain(why.message)));
+      this.#end(new BridgeError(code, diagnosis.explain(message), { unredacted }));
     }
   }
 

@@ -59,6 +59,8 @@ interface RemoteDeps {
   readonly dial: Dial;
   readonly events: ConnectionEvents;
   readonly allowance?: TransferAllowance;
+  /** Whether a message has been sent on the connection. Default: none is. */
+  readonly hasForwarded?: () => boolean;
 }
 
 /** The maximum number of inbound messages in flight. */
@@ -178,6 +180,7 @@ async function tryConnect(
     clock: deps.clock,
     toleratesSlowLink: true,
     allowance: deps.allowance,
+    hasForwarded: deps.hasForwarded,
     events: { ...deps.events, onClosed },
   });
   let connack: ConnackPacket;

@@ -169,6 +169,7 @@ export class MessageRelay {
   readonly #localAcks = new ChurnMap<number, (reasonCode: ReasonCode) => void>();
   #lastId = 0;
   #hasClosed = false;
+  #hasForwarded = false;
 
   constructor(
     options: MessageRelayOptions,
@@ -208,6 +209,11 @@ export class MessageRelay {
       this.#blocked.sort((a, b) => rank(a) - rank(b));
       if (this.#remote.isOpen) this.#sendBlocked();
     });
+  }
+
+  /** Whether a message has been sent to the remote broker. */
+  get hasForwarded(): boolean {
+    return this.#hasForwarded;
   }
 
   get held(): Stall | undefined {
@@ -390,6 +396,7 @@ export class MessageRelay {
       this.#reject(item, TOO_LARGE);
       return;
     }
+    this.#hasForwarded = true;
     this.#count();
     if (qos > 0) this.#deps.diagnosis.onUsed('qos', topicName);
     if (retain) this.#deps.diagnosis.onUsed('retain', topicName);

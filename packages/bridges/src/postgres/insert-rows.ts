@@ -6,6 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { extraTransferMs, SMALL_TRANSFER_BYTES, type TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Client, DatabaseError } from 'pg';
+import type { Reason } from '../contract/reason.js';
 import { BridgeError } from '../errors.js';
 
 export interface Row {
@@ -24,7 +25,7 @@ interface Timing {
 }
 
 export interface Rejection {
-  readonly why: string;
+  readonly reason: Reason;
   /**
    * Whether the row itself caused the error. False if the table may be at fault, for example because of a missing
    * partition or a bug in a trigger.
@@ -43,6 +44,30 @@ const RAISE = 'exec_stmt_raise';
 const ROW_SECURITY = 'ExecWithCheckOptions';
 const NO_PARTITION = 'ExecFindPartition';
 
+/**
+ * The routines whose errors name only parts of the schema. Any other error about a row may quote its values, whatever
+ * its SQLSTATE, because a trigger can choose both.
+ */
+const QUOTES_NO_VALUE: ReadonlySet<string | undefined> = new Set([
+  ROW_SECURITY,
+  NO_PARTITION,
+  'ExecConstraints',
+  'ExecPartitionCheckEmitError',
+  'ReportNotNullViolationError',
+  '_bt_check_unique',
+  'aclcheck_error',
+  'apply_typmod',
+  'bpchar_input',
+  'check_exclusion_or_unique_constraint',
+  'domain_check_input',
+  'plpgsql_exec_get_datum_type_info',
+  'ri_ReportViolation',
+  'varchar_input',
+]);
+/** The default SQLSTATE class, which extensions such as PostGIS also use for invalid values. */
+const INTERNAL_ERRORS = /^XX/;
+const DATA_ERRORS = /^22/;
+
 const isLarge = ({ json }: Row): boolean => Buffer.byteLength(json) > SMALL_TRANSFER_BYTES;
 
 export class RowInserter {
@@ -53,7 +78,7 @@ export class RowInserter {
   readonly #client: Client;
   readonly #table: string;
   readonly #timing: Timing;
-  #triggers: readonly { readonly name: string; readonly routine: string }[] | undefined;
+  #triggers: readonly { readonly name: string; readonly routine: string; readonly body: string }[] | undefined;
 
   constructor(client: Client, table: string, timing: Timing) {
     this.#client = client;
@@ -73,7 +98,7 @@ export class RowInserter {
     // Check whether the error affects all rows. If a column or a privilege is missing, even an empty batch fails.
     if (this.rejected.size === 0 && !isAboutRow(error)) await this.#client.query(statement, ['[]']);
     if (rows.length === 1) {
-      this.rejected.set(first.index, { why: await this.#describe(error), isAboutRow: isAboutRow(error) });
+      this.rejected.set(first.index, { reason: await this.#describe(error), isAboutRow: isAboutRow(error) });
       return;
     }
     const half = Math.ceil(rows.length / 2);
@@ -88,28 +113,47 @@ export class RowInserter {
       return undefined;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
-      if (error.severity === undefined || (SERVER_ERRORS.test(error.code ?? '') && error.routine !== RAISE))
-        throw error;
+      const { severity, code = '', routine } = error;
+      if (severity === undefined) throw error;
+      if (SERVER_ERRORS.test(code) && routine !== RAISE) {
+        if (!INTERNAL_ERRORS.test(code)) throw error;
+        const why = `the database failed to insert a row (SQLSTATE ${code})`;
+        throw new BridgeError('UNREACHED', why, { unredacted: errorMessage(error) });
+      }
       await this.#client.query('ROLLBACK TO rows; RELEASE rows');
       return error;
     }
   }
 
   /** Describes an error. Looks up the trigger, because the error context names only the functions that were running. */
-  async #describe(error: DatabaseError): Promise<string> {
-    const { where = '', code } = error;
-    if (!where.includes('()')) return errorMessage(error);
+  async #describe(error: DatabaseError): Promise<Reason> {
+    const { where = '', code = '', internalQuery } = error;
+    const text = errorMessage(error);
+    const isSafe = QUOTES_NO_VALUE.has(error.routine);
+    const explanation = DATA_ERRORS.test(code) ? 'a value of the row is invalid' : 'the database rejects the row';
+    if (!where.includes('()'))
+      return isSafe ? { why: text } : { why: `${explanation} (SQLSTATE ${code})`, unredacted: text };
     this.#triggers ??= (
       await this.#client.query(
-        `SELECT DISTINCT tgname AS name, proname AS routine FROM pg_trigger JOIN pg_proc ON pg_proc.oid = tgfoid
+        `SELECT DISTINCT tgname AS name, proname AS routine, prosrc AS body
+          FROM pg_trigger JOIN pg_proc ON pg_proc.oid = tgfoid
           WHERE tgrelid = to_regclass($1) OR tgrelid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1))`,
         [this.#table],
       )
     ).rows;
     const running: readonly string[] = where.match(/[^\s."]+(?="?\(\))/g) ?? [];
-    const names = this.#triggers.filter(({ routine }) => running.includes(routine)).map(({ name }) => name);
-    const source = names.length === 0 ? where.split('\n').at(-1) : `trigger ${names.join(' or ')}`;
-    return `${errorMessage(error)} (${source}, SQLSTATE ${code})`;
+    const triggers = this.#triggers.filter(({ routine }) => running.includes(routine));
+    if (triggers.length === 0)
+      return {
+        why: `${isSafe ? text : explanation} (SQLSTATE ${code})`,
+        unredacted: `${text} (${where.split('\n').at(-1)}, SQLSTATE ${code})`, // the context may quote a value too
+      };
+    const source = `(trigger ${triggers.map(({ name }) => name).join(' or ')}, SQLSTATE ${code})`;
+    // `internalQuery` is a statement that is invalid, for example for a missing table. One that the trigger contains
+    // literally was not built from the row.
+    const isInTriggerText = internalQuery !== undefined && triggers.some(({ body }) => body.includes(internalQuery));
+    if (isSafe || isInTriggerText) return { why: `${text} ${source}` };
+    return { why: `${explanation} ${source}`, unredacted: `${text} ${source}` };
   }
 }
 

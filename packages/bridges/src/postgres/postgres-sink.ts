@@ -16,6 +16,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import { whyNotLoaded } from '@robustmq/stdx/missing-package';
 import type { Client } from 'pg';
+import type { Reason } from '../contract/reason.js';
 import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import { type Checkpoint, checkpointAfter, isCommitted, resumeOffset } from '../contract/stream-checkpoint.js';
 import type { ReadStream } from '../contract/stream-reader-interface.js';
@@ -130,12 +131,12 @@ export class PostgresSink implements Sink {
       await inserter.insert(`${this.#insert} ON CONFLICT DO NOTHING`, otherRows);
       const rejected = [...inserter.rejected].sort(([a], [b]) => a - b);
       const doubtful = rejected.find(([index, { isAboutRow }]) => !isAboutRow && index > inserter.lastInserted);
-      const [end = batch.length, { why = '' } = {}] = doubtful ?? [];
-      const refused = [...unreadable, ...rejected.map(([index, { why }]) => [index, why] as const)];
+      const [end = batch.length, { reason = { why: '' } } = {}] = doubtful ?? [];
+      const refused = [...unreadable, ...rejected.map(([index, { reason }]) => [index, reason] as const)];
       await storeRejected(new Map(refused.filter(([index]) => index < end && isNew(index))));
       if (mayCommit?.() === false) await client.query('ROLLBACK');
       else await this.#commit(client, batch.slice(0, end));
-      return new Map(batch.slice(end).map((_, after) => [end + after, { why, cause: 'inconclusive' }]));
+      return new Map(batch.slice(end).map((_, after) => [end + after, { ...reason, cause: 'inconclusive' }]));
     });
   }
 
@@ -178,7 +179,7 @@ export class PostgresSink implements Sink {
   #rowsOf(batch: readonly SinkMessage[], types: readonly number[]) {
     const streamRows: Row[] = [];
     const otherRows: Row[] = [];
-    const unreadable = new Map<number, string>();
+    const unreadable = new Map<number, Reason>();
     for (const [index, message] of batch.entries()) {
       try {
         (message.offset === undefined ? otherRows : streamRows).push({
@@ -187,7 +188,7 @@ export class PostgresSink implements Sink {
         });
       } catch (error) {
         if (!(error instanceof RowConversionError)) throw error;
-        unreadable.set(index, error.message);
+        unreadable.set(index, { why: error.message });
       }
     }
     return { streamRows, otherRows, unreadable };

@@ -12,6 +12,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { BridgeStats, Stall } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
+import type { Reason } from '../contract/reason.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
 import type { Routed, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
@@ -39,6 +40,8 @@ export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly allowance: TransferAllowance;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
+  /** Receives the reasons that may quote a message or a secret; see Reason. */
+  readonly onAnswer: (topicName: string, unredacted: string) => void;
   readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
   /** Called when a message is held, or has been deferred several times. */
   readonly onStalled: (why: string) => void;
@@ -296,14 +299,15 @@ export class SinkSession {
     const rejected = new Set<number>();
     const deadLetters = new Set<number>();
     let isHeld = isTrial;
-    const store = async (reasons: readonly (readonly [number, string])[]) => {
+    const store = async (reasons: readonly (readonly [number, Reason])[]) => {
       await this.#storeRejected(batch, new Map(reasons));
       for (const [index] of reasons) deadLetters.add(index);
     };
-    const storeRejected = async (reasons: ReadonlyMap<number, string>, deferredCount = 0) => {
+    const storeRejected = async (reasons: ReadonlyMap<number, Reason>, deferredCount = 0) => {
+      this.#reportAnswers(batch, reasons);
       for (const index of reasons.keys()) rejected.add(index);
       if (reasons.size > 0 && reasons.size + deferredCount === batch.length) {
-        const why = `the target rejects every message: ${reasons.get(batch.findLastIndex((_, index) => reasons.has(index)))}`;
+        const why = `the target rejects every message: ${reasons.get(batch.findLastIndex((_, index) => reasons.has(index)))?.why}`;
         const items = batch.filter((_, index) => reasons.has(index));
         if (hold.onRejected(items, why) === 'hold') isHeld = true;
       }
@@ -313,11 +317,12 @@ export class SinkSession {
     const messages = batch.map(({ message }) => message);
     const work = { signal: this.#stop.signal, allowance, storeRejected, mayCommit: () => !isHeld };
     const deferrals = new Map<number, Deferral>((await sink.write(messages, work)) ?? []);
+    this.#reportAnswers(batch, deferrals);
     this.#queue.onResult(batch, deferrals, clock.now());
     const accepted = batch.filter((_, index) => !rejected.has(index) && !deferrals.has(index));
     for (const [index, deferral] of deferrals) {
       if (!this.#queue.isFinal(batch, index, deferral)) continue;
-      await store([[index, deferral.why]]);
+      await store([[index, deferral]]);
       deferrals.delete(index);
     }
     if (!isHeld) stats.sent += accepted.length;
@@ -345,6 +350,16 @@ export class SinkSession {
       else if (this.#isTooOld(at(batch, index).source)) this.close(why);
   }
 
+  /** One answer may apply to a whole batch, so each is reported once. */
+  #reportAnswers(batch: readonly QueuedMessage[], reasons: ReadonlyMap<number, Reason>): void {
+    let previous: string | undefined;
+    for (const [index, { unredacted }] of reasons) {
+      if (unredacted !== undefined && unredacted !== previous)
+        this.#deps.onAnswer(at(batch, index).message.source, unredacted);
+      previous = unredacted;
+    }
+  }
+
   /** Queues messages that were held, unless they have expired meanwhile. */
   #requeue(items: readonly QueuedMessage[]): void {
     if (items.length === 0) return;
@@ -365,18 +380,21 @@ export class SinkSession {
     this.#acknowledge(item.packet);
   }
 
-  async #storeRejected(batch: readonly QueuedMessage[], reasons: ReadonlyMap<number, string>): Promise<void> {
+  async #storeRejected(batch: readonly QueuedMessage[], reasons: ReadonlyMap<number, Reason>): Promise<void> {
     if (reasons.size === 0) return;
-    const letters = batch.flatMap(({ source }, index): DeadLetter[] => {
-      const why = reasons.get(index);
-      return why === undefined ? [] : [{ packet: source.message, why, publishedAtMs: source.publishedAtMs }];
-    });
+    const letters = new Map<DeadLetter, Reason>();
+    for (const [index, { source }] of batch.entries()) {
+      const reason = reasons.get(index);
+      if (reason === undefined) continue;
+      const { message: packet, publishedAtMs } = source;
+      letters.set({ packet, why: reason.unredacted ?? reason.why, publishedAtMs }, reason);
+    }
     this.#source?.connection.resume(); // the acknowledgements arrive on this connection
-    const lost = await this.#deadLetters?.store(letters);
+    const lost = await this.#deadLetters?.store([...letters.keys()]);
     this.#deps.onDiscarded('noDeadLetter', lost?.size ?? 0);
-    for (const letter of letters) {
+    for (const [letter, { why }] of letters) {
       const end = lost?.has(letter) ? '; it cannot be stored as a dead letter either, and is lost' : '';
-      this.#deps.onRejected(letter.packet.topicName, `${letter.why}${end}`);
+      this.#deps.onRejected(letter.packet.topicName, `${why}${end}`);
     }
   }
 

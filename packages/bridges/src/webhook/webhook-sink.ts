@@ -14,6 +14,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
+import type { Reason } from '../contract/reason.js';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
@@ -47,8 +48,12 @@ export interface WebhookOptions extends TlsFiles {
 type HttpClient = Pick<HttpPost, 'send' | 'head' | 'close'>;
 
 interface Outcomes {
-  readonly refused: Map<number, string>;
+  readonly refused: Map<number, Reason>;
   readonly deferred: Map<number, Deferral>;
+}
+
+interface Rejection {
+  readonly rejection: Reason;
 }
 
 class TimedOut extends NoResponse {
@@ -136,19 +141,23 @@ export class WebhookSink implements Sink {
     const response = ofFirstHalf ? undefined : await this.#request(batch, work);
     const outcome = response === undefined ? ofFirstHalf : this.#outcomeOf(response, at(batch, 0), sentAtMs);
     if (outcome === undefined) return;
-    const mayBeOneMessage = typeof outcome === 'string' || (response && 'status' in response && outcome.isSuspect);
+    const mayBeOneMessage = 'rejection' in outcome || (response && 'status' in response && outcome.isSuspect);
     if (mayBeOneMessage && batch.length > 1) {
       const half = Math.ceil(batch.length / 2);
       await this.#send(batch.slice(0, half), { ...state, isBisecting: true });
       await this.#send(batch.slice(half), { ...state, from: from + half, isBisecting: true });
-    } else if (typeof outcome === 'string') outcomes.refused.set(from, outcome);
+    } else if ('rejection' in outcome) outcomes.refused.set(from, outcome.rejection);
     else
       for (const index of batch.keys())
         outcomes.deferred.set(from + index, isBisecting ? { ...outcome, isBisecting } : outcome);
   }
 
-  /** Returns undefined for success, a Deferral, or the reason for a rejection. Errors: UNREACHED. */
-  #outcomeOf(response: HttpResponse | NoResponse, first: SinkMessage, sentAtMs: number): Deferral | string | undefined {
+  /** Returns undefined for success. Errors: UNREACHED. */
+  #outcomeOf(
+    response: HttpResponse | NoResponse,
+    first: SinkMessage,
+    sentAtMs: number,
+  ): Deferral | Rejection | undefined {
     if (response instanceof NoResponse) {
       this.#markInDoubt(first);
       const deferral = { why: response.message, isSuspect: true };
@@ -160,13 +169,13 @@ export class WebhookSink implements Sink {
     if (isSuccess(status)) return undefined;
     const isTransient = status >= 500 || TRANSIENT.has(status);
     if (status < 400 || SESSION_ERRORS.has(status)) throw this.#sessionError(response);
-    const why = `status ${status}${text === '' ? '' : `: ${text}`}`;
+    const reason = { why: `status ${status}`, unredacted: text === '' ? undefined : `status ${status}: ${text}` };
     if (isTransient || isRepeated) this.#markInDoubt(first);
     if (status === TOO_MANY_REQUESTS || (isTransient && retryAfter !== undefined))
-      return { why, cause: 'throttled', afterMs: this.#delayOf(retryAfter) };
+      return { ...reason, cause: 'throttled', afterMs: this.#delayOf(retryAfter) };
     const isTimeout = REMOTE_TIMEOUT.statuses.has(status) && this.#clock.now() - sentAtMs >= REMOTE_TIMEOUT.msMin;
-    if (isTransient) return { why, isSuspect: status === 500, cause: isTimeout ? 'timeout' : undefined };
-    return status === CONFLICT && this.#mayBeInProgress(first) ? { why } : why;
+    if (isTransient) return { ...reason, isSuspect: status === 500, cause: isTimeout ? 'timeout' : undefined };
+    return status === CONFLICT && this.#mayBeInProgress(first) ? reason : { rejection: reason };
   }
 
   #markInDoubt(message: SinkMessage): void {
