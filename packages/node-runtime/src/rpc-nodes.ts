@@ -5,6 +5,7 @@ import { CHANNEL_OPTIONS, channelCredentials, rpcErrorMessage } from '@robustmq/
 import { isCertificateFailure, NEVER_SENT } from '@robustmq/meta-raft/internal';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { afterPendingInput } from '@robustmq/stdx/internal/pending-input';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { assertSendableSecret } from './config/join-settings.js';
 import { RuntimeError } from './errors.js';
@@ -84,6 +85,10 @@ export function nodeService(answers: NodeAnswers, node?: number): NodeServiceSer
     ask: (call, answer) => {
       if (ask === undefined) return answer({ code: status.UNIMPLEMENTED });
       respondIfAddressed(call, answer, async () => {
+        // After a hang, the caller may have given up, and made newer changes that this command would undo.
+        await afterPendingInput(systemClock);
+        await afterPendingInput(systemClock); // Node closes an ended socket, and so cancels its calls, one poll later
+        if (call.cancelled) throw new RuntimeError('USAGE', 'the caller has cancelled the request');
         const { question, input } = call.request;
         return { answer: JSON.stringify(await ask(question, JSON.parse(input))) };
       });

@@ -45,6 +45,7 @@ export * from './pause.js';
 export * from './payload-budget.js';
 export * from './pem-validity.js';
 export * from './pending-calls.js';
+export * from './pending-input.js';
 export * from './periodic-task.js';
 export * from './private-files.js';
 export * from './prng.js';
