@@ -1,5 +1,5 @@
-// Kills some or all processes of a multi-process server (mqtt.processes). Uses the built server and a Node version
-// whose processes can share a port.
+// Signals or kills some or all processes of a multi-process server (mqtt.processes). Uses the built server and a
+// Node version whose processes can share a port.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -48,6 +48,30 @@ function isAlive(pid: number): boolean {
     return false;
   }
 }
+
+onNode24(
+  'listener processes ignore SIGUSR1 and SIGUSR2',
+  async () => {
+    const server = start('signals');
+    await server.ready();
+    const listeners = await childrenOf(server);
+    await using load = await CheckedLoad.start([address], 1);
+    await load.goesOn();
+    for (const signal of ['SIGUSR1', 'SIGUSR2']) for (const pid of listeners) process.kill(pid, signal);
+    await load.allGoOn();
+    expect(await childrenOf(server)).toEqual(listeners);
+    expect((await load.end()).faults).toEqual([]);
+
+    // The inspector announces itself on standard error, which the server quotes when the process ends.
+    for (const pid of listeners) process.kill(pid, 'SIGKILL');
+    const again = listeners.map((_, at) => `listener process ${at + 1} accepts clients again`);
+    await Promise.all(again.map((text) => server.waitFor(({ msg }) => msg === text)));
+    expect(server.transcript()).toContain('killed by SIGKILL');
+    expect(server.transcript()).not.toMatch(/debugger|inspector/i);
+    expect(await server.end('SIGTERM')).toBe(0);
+  },
+  90_000,
+);
 
 onNode24(
   'no acknowledged message is lost, whichever processes of the server are killed',

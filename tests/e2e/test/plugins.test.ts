@@ -92,6 +92,10 @@ it('a faulty plug-in fails the start and config check, with its file and line', 
     'syntax.mjs': 'export default function () {\n  const = 1;\n}\n',
     'imports.mjs': "import './syntax.mjs';\n",
     'syntax.cjs': '\n\nmodule.exports = (;\n',
+    // The child process that locates a syntax error must ignore these signals, as the server does.
+    'signalled.mjs': `if (process.argv[1].endsWith('signalled.mjs'))
+        for (const signal of ['SIGUSR1', 'SIGUSR2']) process.kill(process.pid, process.listenerCount(signal) ? signal : 'SIGKILL');
+      await import('./syntax.mjs');`,
     'top.mjs': "\nJSON.parse('{');\n",
     'rejects.mjs': "export default async function () {\n  await 1;\n  throw new Error('no database');\n}\n",
     'named.mjs': 'export function plugin() {}\n',
@@ -101,6 +105,7 @@ it('a faulty plug-in fails the start and config check, with its file and line', 
     'aedes-gone': /aedes-gone is missing: .* Run npm install/,
     './syntax.mjs': /cannot be loaded: \/.*\/syntax\.mjs:2: Unexpected token/,
     './imports.mjs': /cannot be loaded: \/.*\/syntax\.mjs:2: /,
+    './signalled.mjs': /cannot be loaded: \/.*\/syntax\.mjs:2: /,
     './syntax.cjs': /cannot be loaded: \/.*\/syntax\.cjs:3: /,
     './top.mjs': /cannot be loaded: \/.*\/top\.mjs:2: /,
     './named.mjs': /has no function as its default export/,

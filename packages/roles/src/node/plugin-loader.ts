@@ -173,8 +173,11 @@ function pluginAtFault(fault: unknown, plugins: readonly Pick<Plugin, 'name' | '
   return currentPlugin() ?? frames.map(pluginOfFrame).find(Boolean) ?? plugins.find(isOwnModule)?.name;
 }
 
+/** A service manager signals all processes. SIGUSR1 would open the Node.js inspector, and SIGUSR2 kill the child. */
+const IGNORE_SIGNALS = "for (const signal of ['SIGUSR1', 'SIGUSR2']) process.on(signal, () => {});";
+
 function runScriptInChild(script: string, argument: string, cwd: string): Promise<{ stdout: string; stderr: string }> {
-  const args = ['--input-type=module', '--eval', script, '--', argument];
+  const args = ['--input-type=module', '--eval', `${IGNORE_SIGNALS} ${script}`, '--', argument];
   return new Promise((done) => {
     execFile(process.execPath, args, { cwd, timeout: LOAD_MS }, (_error, stdout, stderr) => done({ stdout, stderr }));
   });

@@ -10,8 +10,9 @@ const SERVER = 3;
 const MICROSECONDS = 1e6;
 
 // Shutdown signals reach all of the server's processes. Ignore them, so that the server can disconnect its clients
-// gracefully first.
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => {});
+// gracefully first. Without listeners, SIGUSR1 opens the Node.js inspector to all local users, and SIGUSR2 kills the
+// process.
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
 
 new ListenerProcess({
   server: new Socket({ fd: SERVER }),
