@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
 import { LevelShardStorage, MemoryShardStorage } from './index.js';
 
 const logger = { warn: jest.fn(), error: jest.fn() };
@@ -53,6 +54,20 @@ it('settles appends and calls the other listeners if a listener throws', async (
   expect(ends).toEqual([1, 2]);
   expect(logger.error).toHaveBeenCalledTimes(4);
   expect(await failed).toMatchObject({ code: 'FAILED', cause: { message: 'a bug' } });
+});
+
+it('logs the repeated failures of a listener, at a limited rate', async () => {
+  const clock = new ManualClock();
+  await using memory = new MemoryShardStorage({ clock, logger });
+  await memory.createShard('s');
+  memory.onEnd('s', fail);
+  for (const waitMs of [0, 0, 10_000, 0]) {
+    await memory.append('s', [{ payload: 'a' }]);
+    await clock.advanceAndSettle(waitMs);
+  }
+  const line = ['the onEnd listener failed', { err: new Error('a bug') }];
+  expect(logger.error.mock.calls).toEqual([line, line]);
+  expect(logger.warn).toHaveBeenCalledWith(expect.any(String), { leftOut: 2, like: line[0] });
 });
 
 it('accepts deleteShard as a callback of map()', async () => {

@@ -2,23 +2,31 @@
 // never settle.
 
 import { AssertionFailure } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { loggerForMistakes } from '@robustmq/stdx/unknown-options';
 import type { AppendListener } from './read-types.js';
 
-/** Returns a listener that logs its first failure instead of throwing or rejecting. */
+export interface GuardDeps {
+  readonly clock: Clock;
+  readonly logger: Logger | undefined;
+}
+
+/** Returns a listener that logs its failures, at a limited rate, instead of throwing or rejecting. */
 export function guarded<Args extends unknown[], Result>(
   name: string,
   listener: (...args: Args) => Result,
-  logger: Logger | undefined,
+  { clock, logger }: GuardDeps,
 ): (...args: Args) => Result | undefined {
-  let hasFailed = false;
+  let failures: RateLimitedLog | undefined;
   const report = (err: unknown): void => {
-    if (err instanceof AssertionFailure)
+    if (err instanceof AssertionFailure) {
       void Promise.reject(err); // a violated invariant stays fatal
-    else if (!hasFailed)
-      loggerForMistakes(logger).error({ err }, `the ${name} listener failed; its later failures are not logged`);
-    hasFailed = true;
+      return;
+    }
+    failures ??= new RateLimitedLog(clock, loggerForMistakes(logger), { level: 'error', linesMax: 1 });
+    failures.log({ err }, `the ${name} listener failed`);
   };
   return (...args) => {
     try {
@@ -32,12 +40,12 @@ export function guarded<Args extends unknown[], Result>(
   };
 }
 
-export function guardedAppendListener(listener: AppendListener, logger: Logger | undefined): AppendListener {
-  const demand = guarded('demand', () => listener.demand(), logger);
+export function guardedAppendListener(listener: AppendListener, deps: GuardDeps): AppendListener {
+  const demand = guarded('demand', () => listener.demand(), deps);
   return {
-    onEnd: guarded('onEnd', (end) => listener.onEnd(end), logger),
-    onPage: guarded('onPage', (page) => listener.onPage(page), logger),
+    onEnd: guarded('onEnd', (end) => listener.onEnd(end), deps),
+    onPage: guarded('onPage', (page) => listener.onPage(page), deps),
     demand: () => demand() ?? 'none',
-    filterId: guarded('filterId', () => listener.filterId?.(), logger),
+    filterId: guarded('filterId', () => listener.filterId?.(), deps),
   };
 }

@@ -39,7 +39,7 @@ import type { Capabilities } from './capabilities.js';
 import { BY_PAGE, BY_RECORD, consumeShard, type Granularity } from './consumer.js';
 import { StorageError } from './errors.js';
 import { type FeedHint, parseFeedHints } from './feed-hint.js';
-import { guarded, guardedAppendListener } from './listener-guard.js';
+import { type GuardDeps, guarded, guardedAppendListener } from './listener-guard.js';
 import type { OffsetCommitter } from './offset-committer.js';
 import { PendingCreations } from './pending-creations.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
@@ -203,12 +203,16 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   /**
    * The logger receives unknown options, removed retentions and failures of listeners. Default: stderr. The clock times
-   * the retries of consumers. Default: the system clock.
+   * the retries of consumers, and limits the rate of that log. Default: the system clock.
    */
   constructor(logger?: Logger, clock?: Clock) {
     this.#logger = typeof logger?.warn === 'function' ? logger : undefined; // a subclass may pass on its own arguments
     this.#clock = typeof clock?.setTimer === 'function' ? clock : systemClock;
     this.#unknownOptions = new UnknownOptions(this.#logger);
+  }
+
+  get #guardDeps(): GuardDeps {
+    return { clock: this.#clock, logger: this.#logger };
   }
 
   /** Only an `open` storage accepts calls. */
@@ -231,7 +235,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     check.function('onFenced', onFenced);
     if (typeof claim === 'object') await this._claimAs(this.#parseWriterClaim(claim));
     else await this._claim(check.integer('the epoch of the claim', claim, { low: 1 }));
-    this.#claim = { onFenced: guarded('onFenced', onFenced, this.#logger), fence: undefined };
+    this.#claim = { onFenced: guarded('onFenced', onFenced, this.#guardDeps), fence: undefined };
   }
 
   /**
@@ -395,7 +399,7 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. */
   observeAppends(observer: (shard: ShardId, appended: Promise<unknown>) => void): void {
-    this.#appendObserver = guarded('observeAppends', check.function('observer', observer), this.#logger);
+    this.#appendObserver = guarded('observeAppends', check.function('observer', observer), this.#guardDeps);
   }
 
   /**
@@ -445,7 +449,7 @@ export abstract class ShardStorage implements AsyncDisposable {
    * shard is deleted; iterate over watch() for that. Errors: SHARD_NOT_FOUND from a local driver.
    */
   onEnd(shard: string, listener: EndListener): () => void {
-    return this._onEnd(this.#target(shard), guarded('onEnd', check.function('listener', listener), this.#logger));
+    return this._onEnd(this.#target(shard), guarded('onEnd', check.function('listener', listener), this.#guardDeps));
   }
 
   /**
@@ -471,7 +475,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     if (isAppendListener(given))
       return this._watch(
         id,
-        guardedAppendListener(check.object('listener', given, APPEND_LISTENER_METHODS), this.#logger),
+        guardedAppendListener(check.object('listener', given, APPEND_LISTENER_METHODS), this.#guardDeps),
       );
     this.#checkOptions('watch()', given);
     return this.#ends(id, check.signal('signal', given.signal));
@@ -522,7 +526,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     return this.#subscriptions.add(
       id,
       (fail) => this._follow(id, from, toFollowHandler({ onRecords: failingOnThrow(onRecords, fail), onError: fail })),
-      guarded('onError', (error) => error && onError(error), this.#logger),
+      guarded('onError', (error) => error && onError(error), this.#guardDeps),
     );
   }
 
@@ -592,7 +596,7 @@ export abstract class ShardStorage implements AsyncDisposable {
       signal: check.signal('signal', signal),
       onTrimmed,
       retry: check.boolean('retry', retry),
-      onError: onError && guarded('onError', onError, this.#logger),
+      onError: onError && guarded('onError', onError, this.#guardDeps),
     };
     return consumeShard(shard, options, {
       clock: this.#clock,
