@@ -9,6 +9,7 @@ import type { ClientTransport } from '../network/transport/transport.js';
 import { MqttError } from '../protocol/errors.js';
 import { acceptHandshake, HANDSHAKE_MS_MAX, type HandshakePeer } from './broker-handshake.js';
 import type { ListedBroker, Unreachability } from './broker-list.js';
+import type { BrokerFrame } from './inter-broker-wire-format.js';
 import { IDLE_MS_MAX, PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
 import { hangUp } from './peer-route.js';
 
@@ -41,6 +42,7 @@ export interface PeerConnectionPoolDeps extends Omit<PeerConnectionDeps, 'failur
 export class PeerConnectionPool {
   readonly #deps: PeerConnectionPoolDeps;
   readonly #failures: RateLimitedLog;
+  readonly #frameFailures: RateLimitedLog;
   readonly #peers = new Map<number, PeerConnection>();
   /** The time from which each peer's silence is measured, by epoch. */
   readonly #silenceFromMs = new Map<number, number>();
@@ -53,6 +55,7 @@ export class PeerConnectionPool {
   constructor(deps: PeerConnectionPoolDeps) {
     this.#deps = deps;
     this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
+    this.#frameFailures = new RateLimitedLog(deps.clock, deps.logger, { level: 'error', linesMax: 2 });
   }
 
   values(): IterableIterator<PeerConnection> {
@@ -89,7 +92,7 @@ export class PeerConnectionPool {
       );
       if (this.#peers.has(broker.epoch)) continue;
       const { clock, logger, network, self, secret, unconfirmedBytesMax, backlogs, tickets } = this.#deps;
-      const { localSessions, isImpaired, onDropped, onFrame } = this.#deps;
+      const { localSessions, isImpaired, onDropped } = this.#deps;
       const peer = new PeerConnection(broker, {
         clock,
         logger,
@@ -103,7 +106,7 @@ export class PeerConnectionPool {
         localSessions,
         isImpaired,
         onDropped,
-        onFrame,
+        onFrame: (frame, from) => this.#onFrame(frame, from),
         failures: this.#failures,
         onReachabilityChange: () => this.#check(),
       });
@@ -128,6 +131,18 @@ export class PeerConnectionPool {
         this.#handshakes--;
         assert(this.#handshakes >= 0, 'the handshake count must not be negative');
       });
+  }
+
+  #onFrame(frame: BrokerFrame, from: PeerConnection): void {
+    try {
+      this.#deps.onFrame(frame, from);
+    } catch (err) {
+      this.#frameFailures.log(
+        { node: from.node, type: frame.type, err },
+        'a frame from a peer broker could not be handled, so its connection is replaced; QoS 0 messages may be lost',
+      );
+      throw err;
+    }
   }
 
   /**

@@ -62,6 +62,8 @@ export class CachedPageReader {
   readonly #openedAt: readonly number[];
   #logStarts: readonly number[] = [];
   readonly #failures: RateLimitedLog;
+  /** Separate, so that an outage of the storage does not hide a bug. */
+  readonly #faults: RateLimitedLog;
   readonly counter: RecordCounter;
   bytesRead = 0;
   /** The approximate size of the records that filtered pages have omitted. */
@@ -86,6 +88,7 @@ export class CachedPageReader {
     this.#storage = deps.storage;
     this.clock = deps.clock;
     this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#faults = new RateLimitedLog(deps.clock, deps.logger, { level: 'error', linesMax: 2 });
     this.#logger = deps.logger;
     this.#limitReporter = deps.limitReporter;
     this.#onLost = deps.onLost;
@@ -175,7 +178,9 @@ export class CachedPageReader {
 
   /** Logs a consumer's read failure. */
   onFailed(consumer: string, error: unknown): void {
-    this.#failures.log({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
+    if (error instanceof StorageError)
+      this.#failures.log({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
+    else this.#faults.log({ consumer, err: error }, 'stored messages could not be read or dispatched; retrying');
   }
 
   #cachedPage(shard: number, offset: number): MessagePage | undefined {
