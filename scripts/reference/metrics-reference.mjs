@@ -93,8 +93,8 @@ const EXPLAINED = {
     'Messages appended to storage. A message is stored only for a persistent session, a stream or a retained topic.',
   mqtt_messages_dropped_total:
     'Messages that did not reach a matching session, by `reason`: `congested` (QoS 0 beyond the burst queue), ' +
-    '`queueFull`, `tooLarge` (above the maximum packet size of the client), `expired`, `hook` (dropped by an ' +
-    'application hook), `revoked` (the client lost permission to read them, or to publish a will or a delayed ' +
+    '`queueFull`, `tooLarge` (above the maximum packet size of the client, or of MQTT), `expired`, `hook` (dropped ' +
+    'by an application hook), `revoked` (the client lost permission to read them, or to publish a will or a delayed ' +
     'message).',
   mqtt_limits_reached_total: 'How often a [limit](limits.md) was reached, by `limit`.',
   mqtt_enhanced_logins_total:

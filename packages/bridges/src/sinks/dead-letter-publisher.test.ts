@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
 
-function storedWith(reasonCode: ReasonCode) {
-  const publisher = new DeadLetterPublisher('erp', { publish: () => 'written' });
+function storedWith(reasonCode: ReasonCode, outcome: 'written' | 'too large' = 'written') {
+  const publisher = new DeadLetterPublisher('erp', { publish: () => outcome });
   const packet = {
     topicName: 'a',
     payload: Buffer.from('1'),
@@ -25,4 +25,8 @@ it.each(['quotaExceeded', 'implementationSpecificError', 'unspecifiedError'] as 
 
 it('gives up a dead letter that can never be stored', async () => {
   expect((await storedWith(ReasonCode.topicNameInvalid)).size).toBe(1);
+});
+
+it('gives up a dead letter that cannot be encoded', async () => {
+  expect((await storedWith(ReasonCode.success, 'too large')).size).toBe(1);
 });

@@ -63,7 +63,8 @@ export class DeadLetterPublisher {
     do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
     while (this.#inFlight.has(this.#lastId));
     const packetId = this.#lastId;
-    this.#local.publish({ ...toDeadLetter(this.#bridge, letter), packetId });
+    if (this.#local.publish({ ...toDeadLetter(this.#bridge, letter), packetId }) === 'too large')
+      return Promise.resolve(ReasonCode.packetTooLarge);
     return new Promise((resolve, reject) => this.#inFlight.set(packetId, { resolve, reject }));
   }
 }

@@ -7,6 +7,7 @@
 
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
+import { remainingSeconds } from '../protocol/outgoing-message.js';
 import { sessionsPrefix } from '../storage/metadata/session-keys.js';
 import { BROKER_KEYS } from './broker-list.js';
 
@@ -58,7 +59,7 @@ export async function pauseSessions(
 function agedWill(will: StoredWill, pauseMs: number): StoredWill | undefined {
   const seconds = will.properties?.messageExpiryInterval;
   if (seconds === undefined) return will;
-  const messageExpiryInterval = seconds - Math.ceil(pauseMs / 1000);
+  const messageExpiryInterval = remainingSeconds(seconds * 1000, pauseMs);
   return messageExpiryInterval > 0 ? { ...will, properties: { ...will.properties, messageExpiryInterval } } : undefined;
 }
 

@@ -104,6 +104,8 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   });
   // Counts delivered and dropped messages.
   const stats: DeliveryStats = new DeliveryStats({
+    clock,
+    logger,
     limitReporter,
     events,
     traces,

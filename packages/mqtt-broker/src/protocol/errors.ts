@@ -24,7 +24,7 @@ export const MQTT_ERRORS = {
   },
   PACKET_TOO_LARGE: {
     next: 'never',
-    when: 'the fixed header declares a size above the packet size limit',
+    when: 'a packet exceeds the packet size limit, or a length that MQTT can encode',
     reasonCode: ReasonCode.packetTooLarge,
   },
   UNSUPPORTED_PROTOCOL_VERSION: {

@@ -1,5 +1,8 @@
 import type { MessageProperties, QoS } from './packets.js';
 
+/** The largest Message Expiry Interval. Unlike a session's, it does not mean "never". */
+export const EXPIRY_SECONDS_MAX = 0xffff_ffff;
+
 /** A published message from any source: a packet, storage, or the broker itself. */
 export interface Message {
   readonly topicName: string;

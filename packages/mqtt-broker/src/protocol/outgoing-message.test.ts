@@ -3,7 +3,7 @@ import { encodeStoredMessage } from '../storage/log/stored-message.js';
 import { ClientFrameDecoder } from './client-frame-decoder.js';
 import { OutgoingMessage } from './outgoing-message.js';
 import type { PublishPacket } from './packets.js';
-import { encodePublish } from './publish-frame.js';
+import { encodePublish, type PublishFrame } from './publish-frame.js';
 import { PacketRecorder } from './testing/packet-recorder.js';
 
 it('a stored message uses the stored bytes, and needs no other copy', () => {
@@ -35,11 +35,11 @@ it('is sent as received while the chunk is valid, and does not retain the chunk 
   const fields = { ...packet, publisherId: 'p', publishedAtMs: 0, expiresAtMs: undefined };
   const message = new OutgoingMessage(fields, 0, 'chunk', packet);
   const shape = { version: 4, qos: 1, retain: false, identifiers: undefined } as const;
-  const before = Buffer.from(message.frame(shape).head);
-  expect(message.frame(shape).source.buffer).toBe(chunk.buffer);
+  const before = Buffer.from((message.frame(shape) as PublishFrame).head);
+  expect((message.frame(shape) as PublishFrame).source.buffer).toBe(chunk.buffer);
   message.own();
   chunk.fill(0);
-  const { head, packetIdAt } = message.frame(shape);
+  const { head, packetIdAt } = message.frame(shape) as PublishFrame;
   before.writeUInt16BE(0, packetIdAt);
   expect(head.toString('hex')).toBe(before.toString('hex'));
 });

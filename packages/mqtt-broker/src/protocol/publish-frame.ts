@@ -8,6 +8,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { utf8Bytes, writeUtf8 } from './encode-utf8.js';
+import { MqttError } from './errors.js';
 import {
   PacketWriter,
   TEXT_BYTES_MAX,
@@ -15,7 +16,14 @@ import {
   writeMessageProperties,
   writeVariableByteInteger,
 } from './packet-writer.js';
-import { type MessageProperties, PacketType, type ProtocolVersion, type PublishPacket, type QoS } from './packets.js';
+import {
+  type MessageProperties,
+  PacketType,
+  type ProtocolVersion,
+  type PublishPacket,
+  type QoS,
+  VARIABLE_BYTE_INTEGER_MAX,
+} from './packets.js';
 
 /** Copying up to this size is cheaper than an extra buffer in a vectored write. */
 export const INLINE_PAYLOAD_BYTES_MAX = 4096;
@@ -132,15 +140,17 @@ let slabUsed = 0;
 const propertyWriter = new PacketWriter();
 const NO_PROPERTIES = Buffer.from([0]);
 
+/** Errors: PACKET_TOO_LARGE. */
 export function encodePublishFrame(message: PublishedMessage, shape: PublishShape): PublishFrame {
   const { payload } = message;
   const topicName = shape.version === 5 && shape.topicAlias?.mode === 'use' ? '' : message.topicName;
   const topicBytes = utf8Bytes(topicName);
-  assert(topicBytes <= TEXT_BYTES_MAX, 'a topic name must fit a two-byte length');
+  if (topicBytes > TEXT_BYTES_MAX) throw tooLarge('a topic name', topicBytes, TEXT_BYTES_MAX);
   const properties = shape.version === 5 ? encodeProperties(message.properties, shape) : undefined;
   const propertyBytes = properties === undefined ? 0 : properties.length;
   const idBytes = shape.qos === 0 ? 0 : 2;
   const remaining = 2 + topicBytes + idBytes + propertyBytes + payload.length;
+  if (remaining > VARIABLE_BYTE_INTEGER_MAX) throw tooLarge('a PUBLISH', remaining, VARIABLE_BYTE_INTEGER_MAX);
   const inline = payload.length <= INLINE_PAYLOAD_BYTES_MAX;
   const header = 1 + variableByteIntegerBytes(remaining);
 
@@ -168,6 +178,11 @@ export function encodePublishFrame(message: PublishedMessage, shape: PublishShap
   if (properties !== undefined) head.set(properties, at);
   if (inline) head.set(payload, at + propertyBytes);
   return new PublishFrame({ source: head, start, headBytes }, inline ? undefined : payload, packetIdAt, shape.qos);
+}
+
+/** Returns the error for a length that MQTT cannot encode. */
+export function tooLarge(what: string, bytes: number, bytesMax: number): MqttError {
+  return new MqttError('PACKET_TOO_LARGE', `${what} of ${bytes} bytes exceeds the ${bytesMax} that MQTT allows`);
 }
 
 /** Encodes a frame for a single receiver, or for a client to send. */

@@ -38,7 +38,7 @@ export const DataLoss = z.object({
     .array(z.object({ name: z.string(), messageCount: z.number() }))
     .optional()
     .describe(
-      'The ten queues that lost the most: a client id, `$share/GROUP/FILTER`, `$bridge/NAME`, `$delayed`, a stream or a shard.',
+      'The ten queues that lost the most: a client id, `$share/GROUP/FILTER`, `$bridge/NAME`, `$delayed`, `$sparkplug/certificates`, a stream or a shard.',
     ),
 });
 export type DataLoss = z.infer<typeof DataLoss>;

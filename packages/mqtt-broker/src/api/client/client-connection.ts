@@ -17,6 +17,7 @@ import {
   PINGREQ,
   PLAIN_PROFILE,
 } from '../../protocol/encode.js';
+import { MqttError } from '../../protocol/errors.js';
 import {
   type AuthPacket,
   type ClientPacketHandler,
@@ -31,7 +32,7 @@ import {
   type SubscriptionAckPacket,
   type UnreadablePublish,
 } from '../../protocol/packets.js';
-import { frameOfPacket } from '../../protocol/publish-frame.js';
+import { frameOfPacket, type PublishFrame } from '../../protocol/publish-frame.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import { LinkProgress } from './link-progress.js';
 import { WriteBuffer } from './write-buffer.js';
@@ -188,8 +189,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   }
 
   publish(packet: PublishPacket, bytesMax = Number.POSITIVE_INFINITY): 'written' | 'too large' {
-    const frame = frameOfPacket(packet, this.version);
-    if (frame.bytes > bytesMax) return 'too large';
+    const frame = frameIfEncodable(packet, this.version);
+    if (frame === undefined || frame.bytes > bytesMax) return 'too large';
     this.#writeBuffer.addPublish(frame, packet);
     // At QoS 0, only a PINGRESP shows that an upload has ended.
     if (this.#progress?.onPublish(packet, frame.bytes) && packet.qos === 0) this.ping(() => {});
@@ -425,5 +426,15 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
       : (properties?.reasonString ?? describeReason(reasonCode));
     this.#disconnectProperties = properties;
     this.#disconnectError = this.#toError(`${this.#peer} disconnected: ${why}`, reasonCode);
+  }
+}
+
+/** Returns undefined if the topic name or the packet is longer than MQTT allows. */
+function frameIfEncodable(packet: PublishPacket, version: ProtocolVersion): PublishFrame | undefined {
+  try {
+    return frameOfPacket(packet, version);
+  } catch (error) {
+    if (error instanceof MqttError && error.code === 'PACKET_TOO_LARGE') return undefined;
+    throw error;
   }
 }

@@ -1,9 +1,15 @@
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import type { EventLog } from '../../diagnostics/event-log.js';
 import type { PacketTraces } from '../../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import type { BurstRefusal } from '../../network/buffers/qos0-burst-limit.js';
+import type { Encoding } from '../../protocol/outgoing-message.js';
+import type { QoS } from '../../protocol/packets.js';
+import { PublishFrame } from '../../protocol/publish-frame.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
 
@@ -11,7 +17,7 @@ import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
  * Why a message was not delivered:
  *   - congested: QoS 0 for a client whose socket is too slow.
  *   - queueFull: QoS 1 or 2 for a clean session whose queue is full.
- *   - tooLarge: larger than the client's Maximum Packet Size. [MQTT-3.1.2-25]
+ *   - tooLarge: larger than the client's Maximum Packet Size [MQTT-3.1.2-25], or impossible to encode.
  *   - expired: the message expired before delivery.
  *   - hook: the application's onDeliver hook blocked the message.
  *   - revoked: the subscriber lost read permission while the message was pending. For a will or a delayed message, it
@@ -25,7 +31,20 @@ export interface DroppedMessage {
   readonly topic?: string | undefined;
 }
 
+interface OmittedCopy {
+  /** The client id, or what else the copy was for. */
+  readonly client: string;
+  readonly topic: string;
+  readonly qos: QoS;
+  /** Whether a share group has assigned the message. */
+  readonly isForGroup?: boolean;
+}
+
+const UNENCODABLE = 'a copy of the message could not be encoded';
+
 interface DeliveryStatsDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
   readonly limitReporter: LimitViolationReporter;
   readonly events: EventLog;
   readonly traces: PacketTraces;
@@ -58,12 +77,14 @@ export class DeliveryStats {
   readonly discards: DeliveryStatsDeps['discards'];
   readonly #limitReporter: LimitViolationReporter;
   readonly #events: EventLog;
+  readonly #errors: RateLimitedLog;
 
-  constructor({ limitReporter, events, traces, discards, onUnreadable }: DeliveryStatsDeps) {
+  constructor({ clock, logger, limitReporter, events, traces, discards, onUnreadable }: DeliveryStatsDeps) {
     this.discards = discards;
     this.onUnreadable = onUnreadable;
     this.#limitReporter = limitReporter;
     this.#events = events;
+    this.#errors = new RateLimitedLog(clock, logger, { level: 'error' });
     this.traces = traces;
   }
 
@@ -77,6 +98,20 @@ export class DeliveryStats {
   drop(reason: DropReason, { client, topic }: DroppedMessage, count = 1): void {
     this.dropped[reason] += count;
     this.#events.add('dropped', { client, topic, reason }, count);
+  }
+
+  /** Counts a copy that exceeds its client's Maximum Packet Size [MQTT-3.1.2-25], or that cannot be encoded at all. */
+  onTooLarge(encoding: Encoding, { client, topic, qos, isForGroup }: OmittedCopy): void {
+    const isEncoded = encoding instanceof PublishFrame;
+    if (!isEncoded)
+      this.#errors.log(
+        { clientId: client, topic, err: encoding },
+        'a copy of a message cannot be encoded, and is omitted; other receivers still get theirs',
+      );
+    if (isForGroup) return; // the group counts it, unless another member takes the message
+    this.drop('tooLarge', { client, topic });
+    if (qos > 0)
+      this.discards.record({ queue: client, cause: 'tooLarge', ...(!isEncoded && { details: UNENCODABLE }) });
   }
 
   /** Counts messages that are deleted from a queue because a permission was revoked. */

@@ -8,7 +8,7 @@
 // counting every message.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { FrameShape, OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { type FrameShape, fits, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { PublishFrame } from '../../protocol/publish-frame.js';
 
 /** An alias costs three bytes, so shorter topic names are sent without one. */
@@ -27,12 +27,15 @@ export class OutboundAliases {
   frameOf(message: OutgoingMessage, shape: FrameShape, bytesMax: number): PublishFrame | undefined {
     const { topicName } = message;
     const alias = this.#bound.get(topicName);
-    if (alias !== undefined) return message.aliasedFrame(shape, { alias, mode: 'use' });
+    if (alias !== undefined) {
+      const frame = message.aliasedFrame(shape, { alias, mode: 'use' });
+      return fits(frame, bytesMax) ? frame : undefined;
+    }
     if (topicName.length < NAME_CHARACTERS_MIN || this.#bound.size >= this.#maximum) return undefined;
     const next = this.#bound.size + 1;
     assert(next <= this.#maximum, 'an alias must be within the client’s maximum');
     const frame = message.aliasedFrame(shape, { alias: next, mode: 'bind' });
-    if (frame.bytes > bytesMax) return undefined;
+    if (!fits(frame, bytesMax)) return undefined;
     this.#bound.set(topicName, next);
     return frame;
   }

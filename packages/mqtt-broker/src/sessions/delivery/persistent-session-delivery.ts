@@ -22,7 +22,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../../access/authorizer.js';
-import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { expiryNow, fits, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { PublishFrame } from '../../protocol/publish-frame.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
 import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
@@ -600,6 +600,7 @@ export class PersistentSessionDelivery
   }
 
   onPuback(packetId: number, reason: ReasonCode, text?: string): void {
+    this.#spendIfNotResent(packetId);
     const effect = this.#link && this.#window.puback(packetId, this.#link);
     if (effect === 'settled') this.#settled(packetId, reason, text);
     else if (effect === 'cut-short') this.#completed(packetId);
@@ -618,6 +619,7 @@ export class PersistentSessionDelivery
       return;
     }
     if (entry && mayNeedDeadLetter(entry) && this.#deferRejection(link, entry, rejectionOf(reason, text))) return;
+    this.#spendIfNotResent(packetId);
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
@@ -672,8 +674,18 @@ export class PersistentSessionDelivery
   }
 
   onPubcomp(packetId: number): void {
+    this.#spendIfNotResent(packetId);
     const effect = this.#link && this.#window.pubcomp(packetId, this.#link);
     if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
+  }
+
+  /**
+   * An acknowledgement may arrive before the resend of its message. It resumes the handshake, which must take the send
+   * quota that its end returns. Otherwise the quota would outgrow the window, and the free packet ids.
+   */
+  #spendIfNotResent(packetId: number): void {
+    const entry = this.#isResending ? this.#inflight.get(packetId) : undefined;
+    if (entry !== undefined && isUnreceived(entry) && this.#resend.includes(entry)) this.#window.spend();
   }
 
   #completed(packetId: number, reason?: ReasonCode, text?: string): void {
@@ -771,10 +783,9 @@ export class PersistentSessionDelivery
     }
     message.ageTo(expiryNow(this.#deps.clock, message));
     const frame = message.frame(shapeFor(link.port, { message, terms }, qos));
-    if (frame.bytes > link.port.maximumPacketSize) {
-      // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
-      this.#deps.stats.drop('tooLarge', { client: link.port.clientId, topic: found.topicName });
-      this.#deps.stats.discards.record({ queue: this.queue, cause: 'tooLarge' });
+    if (!fits(frame, link.port.maximumPacketSize)) {
+      // This connection may have a smaller Maximum Packet Size than the previous connection.
+      this.#deps.stats.onTooLarge(frame, { client: this.queue, topic: found.topicName, qos });
       this.#abandon(entry);
       return;
     }

@@ -1,7 +1,7 @@
 // Writes a PUBLISH to one client. Shared by all delivery paths.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { FrameShape, OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { type FrameShape, fits, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
 import type { PublishFrame } from '../../protocol/publish-frame.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
@@ -32,8 +32,8 @@ export interface Handshakes<Sent extends Sending> {
 export type SendOutcome = 'sent' | Exclusion;
 
 /**
- * Sends a message if the client may read it. The message is counted as dropped if the application's hook blocks it, or
- * if it exceeds the client's Maximum Packet Size. `handshakes` is required for QoS 1 and 2.
+ * Sends a message if the client may read it. The message is counted as dropped if the application's hook blocks it, if
+ * it exceeds the client's Maximum Packet Size, or if it cannot be encoded. `handshakes` is required for QoS 1 and 2.
  */
 export function sendPublish<Sent extends Sending>(
   port: SessionPort,
@@ -49,10 +49,9 @@ export function sendPublish<Sent extends Sending>(
   if (lineUp !== undefined) message.own(); // the frame outlives this tick
   const shape = shapeFor(port, { message, terms }, qos);
   const frame = message.frame(shape);
-  if (frame.bytes > port.maximumPacketSize) {
-    if (sending.assignment?.kind === 'group') return 'tooLarge'; // another member may take it
-    stats.drop('tooLarge', { client: port.clientId, topic: message.topicName }); // [MQTT-3.1.2-25]
-    recordDiscard(port, sending, 'tooLarge', stats);
+  if (!fits(frame, port.maximumPacketSize)) {
+    const isForGroup = sending.assignment?.kind === 'group';
+    stats.onTooLarge(frame, { client: port.clientId, topic: message.topicName, qos, isForGroup });
     return 'tooLarge';
   }
   stats.onDelivered(message.payload.length);
@@ -99,25 +98,16 @@ export function hasDeliveryChecks({ maySend, mayRead }: SessionPort): boolean {
 function applyDeliveryChecks(port: SessionPort, sending: Sending, stats: DeliveryStats): OutgoingMessage | undefined {
   const changed = applyDeliveryHook(port, sending, stats);
   const { message, terms, assignment } = sending;
+  const isAcknowledged = lowerQoS(message.qos, terms.qos) > 0;
   if (port.mayRead?.(message.topicName) === false) {
-    const isOwed = assignment === undefined && lowerQoS(message.qos, terms.qos) > 0;
-    if (isOwed && port.isSuspended?.(message.topicName)) stats.onSuspended(port.clientId, message.topicName);
+    if (isAcknowledged && assignment === undefined && port.isSuspended?.(message.topicName))
+      stats.onSuspended(port.clientId, message.topicName);
     return undefined;
   }
-  if (changed === undefined) recordDiscard(port, sending, 'hook', stats);
+  // A share group records its own discards, because another member may still get the message.
+  if (changed === undefined && isAcknowledged && assignment?.kind !== 'group')
+    stats.discards.record({ queue: port.clientId, cause: 'hook' });
   return changed;
-}
-
-/** A share group records its own discards, because another member may still get the message. */
-function recordDiscard(
-  port: SessionPort,
-  sending: Sending,
-  cause: 'tooLarge' | 'hook',
-  { discards }: DeliveryStats,
-): void {
-  const { message, terms, assignment } = sending;
-  if (lowerQoS(message.qos, terms.qos) > 0 && assignment?.kind !== 'group')
-    discards.record({ queue: port.clientId, cause });
 }
 
 /** Applies the application's delivery hook. Returns undefined if the hook blocks the message. */

@@ -3,7 +3,8 @@
 // Invariants:
 //   - The quota starts at the lower of the client's Receive Maximum and `inflightMax`. Each PUBLISH decrements it.
 //     PUBACK, PUBCOMP and a failure PUBREC increment it, up to the initial value (MQTT5 §4.9). A handshake resumed from
-//     an earlier connection also uses quota. Otherwise its PUBCOMP would free quota that was never taken.
+//     an earlier connection also uses quota, from its resend or its first ack on. Otherwise its end would free quota
+//     that was never taken.
 //   - While retained messages wait, a share of the freed quota is reserved for them, so that neither they nor the other
 //     messages starve.
 //   - A packet id stays in use until its handshake completes, across connections.

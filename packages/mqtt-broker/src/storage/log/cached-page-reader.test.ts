@@ -3,6 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { ReadOptions, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
+import type { PublishFrame } from '../../protocol/publish-frame.js';
 import { CachedPageReader } from './cached-page-reader.js';
 import { encodeStoredMessage } from './stored-message.js';
 
@@ -22,7 +23,9 @@ it.each([10, 5000])('a cached message of %i bytes does not retain the page that 
   const shape = { version: 5, qos: 1, retain: false, identifiers: undefined } as const;
   message?.frame(shape); // another receiver in the same iteration
   message?.own();
-  expect([message?.payload.buffer, message?.frame(shape).payload?.buffer]).not.toContain(page.buffer);
+  expect([message?.payload.buffer, (message?.frame(shape) as PublishFrame | undefined)?.payload?.buffer]).not.toContain(
+    page.buffer,
+  );
 });
 
 it('reports a record that cannot be decoded as lost, and reads on', async () => {

@@ -21,7 +21,10 @@ export type DiscardCause =
 
 /** QoS 1 or 2 messages that left a queue without being delivered. */
 export interface Discard {
-  /** A client id, `$share/GROUP/FILTER`, `$bridge/NAME` or `$delayed`. If the queue is unknown, a stream or shard. */
+  /**
+   * A client id, `$share/GROUP/FILTER`, `$bridge/NAME`, `$delayed` or `$sparkplug/certificates`. If the queue is
+   * unknown, a stream or shard.
+   */
   readonly queue: string;
   readonly cause: DiscardCause;
   /** The cause as a sentence. */
