@@ -8,6 +8,14 @@ const MIGRATION = `${BROKER}/engine/session-lifecycle/migration`;
 
 export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
+    name: 'expiry-overflows',
+    what: 'the largest Message Expiry Interval outgrows its field on a broker whose clock is behind',
+    violations: [HISTORY.lost, HISTORY.skipped],
+    from: 1,
+    file: `${BROKER}/protocol/outgoing-message.ts`,
+    changes: [['Math.min(EXPIRY_SECONDS_MAX, ', 'Math.min(EXPIRY_SECONDS_MAX + 1, ']],
+  },
+  {
     name: 'stream-step-unconfirmed',
     what: 'a stream change proceeds before all brokers have completed its current step',
     violations: [/^Error: on machine \d+, the stream of \S+ lacks /],

@@ -28,6 +28,8 @@ import type { QoS } from '@robustmq/mqtt-broker';
 import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { at } from '@robustmq/stdx/at';
 
+export const LARGEST_EXPIRY_SECONDS = 0xffff_ffff;
+
 export interface Message {
   readonly payload: string;
   readonly publisher: string;
@@ -39,8 +41,10 @@ export interface Message {
   readonly qos: QoS;
   readonly retain: boolean;
   readonly delaySeconds: number;
-  /** 0: it never expires. */
+  /** 0: it cannot expire during the run, and so it is owed. */
   readonly expirySeconds: number;
+  /** Whether such a message has the largest Message Expiry Interval, instead of none. */
+  readonly hasLargestExpiry?: boolean;
   readonly sentMs: number;
   lastSentMs: number;
   times: number;
