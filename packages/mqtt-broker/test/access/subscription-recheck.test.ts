@@ -63,6 +63,42 @@ it('A session with very many subscriptions is reauthorized in time slices, and r
   expect(broker.broker.stats.subscriptions).toBe(filters.length + others.length + 2);
 });
 
+it('A second rule change between two batches leaves a wildcard subscription filtered [alone: counts turns]', async () => {
+  let asked = 0;
+  const authorizer: Authorizer = {
+    mayPublish: () => 'allow',
+    maySubscribe: () => {
+      asked++;
+      broker.clock.advance(0.1);
+      return 'allow';
+    },
+  };
+  const meta = createMemoryMeta();
+  const rules = new AccessStore(meta);
+  await rules.setRules('10', ['allow all acme/#']);
+  await using broker = await TestBroker.start({ meta, hooks: { authorizer } });
+  const reader = await broker.connect();
+  const filters = ['#', ...Array.from({ length: 2000 }, (_, i) => `acme/${i}`)];
+  await reader.subscribe(filters);
+  const other = await broker.connect(); // its check separates the reader's two checks
+  await other.subscribe(filters.slice(1));
+
+  asked = 0;
+  await rules.setRules('20', ['allow subscribe firmware/1']);
+  await until(() => asked > 0, { step: turn });
+  await rules.setRules('30', ['allow subscribe firmware/2']);
+  expect(asked).toBeLessThan(filters.length / 2);
+  let published = 0;
+  const step = async () => {
+    await broker.broker.publish({ topicName: 'globex/payroll', payload: `${published++}` });
+    await turn();
+  };
+  await until(() => asked >= 3 * filters.length, { step });
+  await broker.broker.publish({ topicName: 'acme/last', payload: 'own' });
+  await broker.idle();
+  expect(reader.take()).toMatchObject([{ topicName: 'acme/last' }]);
+});
+
 it('A reconnecting client with very many subscriptions is reauthorized in time slices before it is sent anything', async () => {
   let asked = 0;
   let questionMs = 0;
