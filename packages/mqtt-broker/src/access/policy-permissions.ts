@@ -51,6 +51,8 @@ export interface SubscriptionChecks {
   readonly rules: SubscriptionCheck;
   /** The access rules, and then the authorizers of the application and its plug-ins. */
   readonly local: SubscriptionCheck;
+  /** Like `local`, without the access rules. */
+  readonly authorizers: SubscriptionCheck;
   readonly http: SubscriptionCheck | undefined;
 }
 
@@ -97,6 +99,8 @@ export class PolicyPermissions implements CurrentPermissions {
   readonly #acl: Acl;
   readonly #application: Authorizer | undefined;
   #authorizer: Authorizer;
+  /** The chain without the access rules. */
+  #withoutRules: Authorizer;
   readonly #checks: SubscriptionChecks | undefined;
   #hasAuthorizer: boolean;
   #changes = 0;
@@ -112,7 +116,8 @@ export class PolicyPermissions implements CurrentPermissions {
       readonly hasUser?: HasUser | undefined;
     },
   ) {
-    const ruled = both(deps?.reserved ?? reservedTopicsAuthorizer, acl);
+    const reserved = deps?.reserved ?? reservedTopicsAuthorizer;
+    const ruled = both(reserved, acl);
     this.#acl = acl;
     this.wills = deps?.wills;
     this.peers = new PeerAccess(acl);
@@ -120,11 +125,13 @@ export class PolicyPermissions implements CurrentPermissions {
     this.#rechecked = { asOf: 0, rules: acl.snapshot() };
     this.#application = application;
     this.#authorizer = application === undefined ? ruled : both(ruled, application);
+    this.#withoutRules = application ?? reserved;
     const http = deps?.http;
     this.#hasAuthorizer = application !== undefined || http !== undefined;
     this.#checks = deps && {
       rules: checkWith(() => ruled, deps),
       local: checkWith(() => this.#authorizer, deps),
+      authorizers: checkWith(() => this.#withoutRules, deps),
       http: http && checkWithService(http),
     };
   }
@@ -136,6 +143,7 @@ export class PolicyPermissions implements CurrentPermissions {
   /** Appends an authorizer to the chain. */
   add(authorizer: Authorizer): void {
     this.#authorizer = both(this.#authorizer, authorizer);
+    this.#withoutRules = both(this.#withoutRules, authorizer);
     this.#hasAuthorizer = true;
   }
 

@@ -1,13 +1,15 @@
-// `auth.sessionTakeover`: a user's session reserves its client id.
+// Who may take a session. With `auth.sessionTakeover`, a user's session reserves its client id. With an authorizer, a
+// user resumes an anonymous session only on its own verdicts.
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Acl } from '../../src/access/acl.js';
 import { parseConfiguredRule } from '../../src/access/acl-rule.js';
 import { PolicyPermissions } from '../../src/access/policy-permissions.js';
-import type { Authenticator } from '../../src/index.js';
+import type { Authenticator, Authorizer } from '../../src/index.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
-import { TestBroker } from '../../src/testing/test-broker.js';
+import { TestBroker, type TestBrokerOptions } from '../../src/testing/test-broker.js';
 import { Cluster, type Life } from '../support/cluster-fixture.js';
+import { questionOf, serve } from '../support/http-service.js';
 
 const REFUSED = { reasonCode: ReasonCode.clientIdentifierNotValid };
 const OTHERS = ['guest', undefined].flatMap((username) =>
@@ -16,8 +18,22 @@ const OTHERS = ['guest', undefined].flatMap((username) =>
 const RULES = ['allow all user="" meters/#', 'allow all user=backend meters/#', 'allow all user=guest guests/#'];
 const MESSAGE = { topicName: 'meters/1', payload: Buffer.from('7'), qos: 1 } as const;
 
+const UNAVAILABLE = { reasonCode: ReasonCode.serverUnavailable };
+const anyName: Authenticator = { authenticate: ({ username }) => ({ kind: 'accepted', username }) };
+
+/** Denies the user `guest` all but its own topics, and fails while it is down. */
+class GuestAuthorizer implements Authorizer {
+  isDown = false;
+  asked = 0;
+  mayPublish = () => 'allow' as const;
+  maySubscribe: Authorizer['maySubscribe'] = async ({ username }, topicFilter) => {
+    this.asked++;
+    if (this.isDown) throw new Error('no database');
+    return username === 'guest' && !topicFilter.startsWith('guests/') ? 'deny' : 'allow';
+  };
+}
+
 describe('On one broker', () => {
-  const anyName: Authenticator = { authenticate: ({ username }) => ({ kind: 'accepted', username }) };
   const start = (sessionTakeover?: 'same-user') =>
     TestBroker.start({ auth: { sessionTakeover }, hooks: { authenticators: [anyName] } });
   const owner = {
@@ -96,6 +112,108 @@ describe('On one broker', () => {
   });
 });
 
+describe('With an authorizer', () => {
+  const anonymous = { clientId: 'billing', cleanStart: false, properties: { sessionExpiryInterval: 600 } };
+  const [guest, backend] = [
+    { ...anonymous, username: 'guest' },
+    { ...anonymous, username: 'backend' },
+  ];
+
+  /** The anonymous client is connected, and has not acknowledged its message. */
+  async function start(auth: TestBrokerOptions['auth'] = {}, authorizer: Authorizer = new GuestAuthorizer()) {
+    const test = await TestBroker.start({ auth, hooks: { authenticators: [anyName], authorizer } });
+    const client = await test.connect(anonymous);
+    await client.subscribe('meters/#', { qos: 1 });
+    await test.broker.publish(MESSAGE);
+    await client.receive('publish');
+    return { test, client, [Symbol.asyncDispose]: () => test.close() };
+  }
+
+  it.each([{}, { sessionTakeover: 'same-user', clientIds: { guest: 'billing' } } as const])(
+    'a user that it denies is refused, and the anonymous session loses nothing: %j',
+    async (auth) => {
+      await using started = await start(auth);
+      const { test, client } = started;
+      expect(await test.open().connect(guest)).toMatchObject(REFUSED);
+      expect([client.isOpen, client.pending]).toEqual([true, []]);
+      await test.kill();
+      expect(await test.open().connect(guest)).toMatchObject(REFUSED);
+      expect(await (await test.connect(anonymous)).receive('publish')).toMatchObject(MESSAGE);
+    },
+  );
+
+  it('a subscription that is added during the check is checked too', async () => {
+    const { maySubscribe, mayPublish } = new GuestAuthorizer();
+    let answer = () => {};
+    const mayAnswer = new Promise<void>((resolve) => {
+      answer = resolve;
+    });
+    const authorizer: Authorizer = {
+      mayPublish,
+      maySubscribe: async (client, ...request) => {
+        if (client.username === 'guest') await mayAnswer;
+        return await maySubscribe(client, ...request);
+      },
+    };
+    await using test = await TestBroker.start({ hooks: { authenticators: [anyName], authorizer } });
+    const client = await test.connect(anonymous);
+    await client.subscribe('guests/#', { qos: 1 });
+    const connack = test.open().connect(guest);
+    await test.idle();
+    await client.subscribe('meters/#', { qos: 1 });
+    await test.broker.publish(MESSAGE);
+    await client.receive('publish');
+    answer();
+    expect(await connack).toMatchObject(REFUSED);
+    expect(await (await test.connect(anonymous)).receive('publish')).toMatchObject(MESSAGE);
+  });
+
+  it('an outage refuses the adoption, but not a user that resumes its own session', async () => {
+    let [isDown, asked] = [false, 0];
+    await using service = await serve(async (request, response) => {
+      await questionOf(request);
+      asked++;
+      response.writeHead(isDown ? 404 : 200).end('{"result":"allow"}');
+    });
+    const allowAll: Authorizer = { mayPublish: () => 'allow', maySubscribe: () => 'allow' };
+    await using started = await start({ acl: { http: { url: service.url } } }, allowAll);
+    const { test, client } = started;
+    isDown = true;
+    await expect(test.connect(backend)).rejects.toThrow('the connection was closed'); // so that it retries
+    expect(client.isOpen).toBe(true);
+    isDown = false;
+    expect(await (await test.connect(backend)).receive('publish')).toMatchObject(MESSAGE);
+    isDown = true;
+    expect(await (await test.connect(backend)).receive('publish')).toMatchObject(MESSAGE);
+    await test.broker.recheckPermissions(); // waits for the requests that follow CONNACK
+    [isDown, asked] = [false, 0];
+    await test.connect(backend);
+    expect(asked).toBe(1); // the check of every reconnect
+  });
+
+  it.each([
+    ['Clean Start', anonymous, { ...guest, cleanStart: true }],
+    ['a session that ends with its connection', { ...anonymous, properties: undefined }, guest],
+    ["another user's session", backend, guest],
+  ])('a takeover that resumes nothing is not checked: %s', async (_, first, second) => {
+    const authorizer = new GuestAuthorizer();
+    await using test = await TestBroker.start({ hooks: { authenticators: [anyName], authorizer } });
+    await (await test.connect(first)).subscribe('meters/#', { qos: 1 });
+    expect((await test.connect(second)).connack.sessionPresent).toBe(false);
+    expect(authorizer.asked).toBe(1);
+  });
+
+  it.each(['meters/1', 'meters/#'])(
+    'a rule that denies %s refuses no user, and withholds its messages',
+    async (denied) => {
+      await using started = await start({ acl: { rules: [`deny all user=backend ${denied}`, 'allow all #'] } });
+      const client = await started.test.connect(backend);
+      await started.test.idle();
+      expect([client.connack.sessionPresent, client.pending]).toEqual([true, []]);
+    },
+  );
+});
+
 describe('In a cluster', () => {
   const owner = { clientId: 'billing', username: 'backend', cleanStart: false, expirySeconds: 600 };
   let cluster: Cluster;
@@ -138,6 +256,29 @@ describe('In a cluster', () => {
       expect((await cluster.connect(two, owner)).sessionPresent).toBe(expirySeconds > 0);
     },
   );
+
+  it("a user resumes an anonymous session of a peer only with the authorizer's consent", async () => {
+    cluster = new Cluster();
+    const authorizer = new GuestAuthorizer();
+    const acl = new Acl(['deny all user=backend meters/2', 'allow all #'].map(parseConfiguredRule), {});
+    cluster.permissions = new PolicyPermissions(acl, authorizer, {
+      clock: cluster.clock,
+      timeoutMs: 5000,
+      http: undefined,
+    });
+    const [one, two] = [await cluster.start(1), await cluster.start(2)];
+    const client = await cluster.connect(one, { ...owner, username: undefined });
+    client.subscribe('meters/#', { qos: 1 });
+    await cluster.pass(100);
+    await expect(cluster.connect(two, { ...owner, username: 'guest' })).rejects.toMatchObject(REFUSED);
+    authorizer.isDown = true;
+    await expect(cluster.connect(two, owner)).rejects.toMatchObject(UNAVAILABLE);
+    expect(client.state).toBe('open');
+    authorizer.isDown = false;
+    cluster.kill(one);
+    await expect(cluster.connect(two, { ...owner, username: 'guest' })).rejects.toMatchObject(REFUSED);
+    expect((await cluster.connect(await cluster.start(3), owner)).sessionPresent).toBe(true);
+  });
 
   it('the session of a crashed node is protected', async () => {
     const [one, two] = await start('same-user', 'same-user');

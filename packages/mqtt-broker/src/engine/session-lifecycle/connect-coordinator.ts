@@ -3,7 +3,13 @@
 
 import { clientKind } from '../../access/client-kinds.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
-import { adoptionRefused, type ConnectTicket, overtaken, takeoverForbidden } from '../../cluster/session-takeover.js';
+import {
+  type Adoption,
+  adoptionRefused,
+  type ConnectTicket,
+  overtaken,
+  takeoverForbidden,
+} from '../../cluster/session-takeover.js';
 import { ConnectRefusal } from '../../limits/connect-refusal.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import type { MemoryRequest } from '../../limits/memory-admission.js';
@@ -129,9 +135,9 @@ export class ConnectCoordinator {
     const { sameUserOnly, cluster, fetcher, owners } = this.#deps;
     if (sameUserOnly && !cluster.allSupport('sessionOwners')) await this.#checkStoredOwner(request);
     const hasClosed = () => request.port.isLeaving;
-    const mayAdopt = username ? owners.mayAdopt.bind(owners, request.port) : undefined;
+    const mayAdopt = username === undefined ? undefined : owners.mayAdopt.bind(owners, request.port);
     const fetched = await fetcher.fetch(
-      { clientId, cleanStart, username, sameUserOnly, mayAdopt, hasClosed },
+      { clientId, cleanStart, username, sameUserOnly, hasAuthorizer: owners.hasAuthorizer, mayAdopt, hasClosed },
       request.ticket,
     );
     let outcome: 'taken' | 'returned' = 'returned';
@@ -150,7 +156,8 @@ export class ConnectCoordinator {
    */
   async #attachLocal(request: AttachRequest, storedSubscriptions?: number): Promise<AttachOutcome> {
     const { registry, lifecycle, recheck, sessionPacketHandlerDeps } = this.#deps;
-    if (this.#deps.sameUserOnly) await this.#checkAdoption(request);
+    const adoption = this.#adoptionOf(request);
+    if (adoption !== undefined) await this.#checkAdoption(request, adoption);
     if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
     this.#checkOwner(request);
     const { port, connect, ticket } = request;
@@ -168,6 +175,12 @@ export class ConnectCoordinator {
     const resumed =
       known &&
       (await lifecycle.takeOver(known, { cleanStart, username: port.username, address: addressOf(port.peer) }));
+    const added = resumed && this.#addedSince(adoption, request);
+    if (resumed !== undefined && added !== undefined)
+      await this.#checkAdoption(request, added).catch(async (error: unknown) => {
+        await lifecycle.saveOffline(resumed); // takeOver() leaves the write to the new connection
+        throw error;
+      });
     if (known?.lifetime !== 'durable' && resumed === undefined) this.#checkQuota(request);
     const session = resumed ?? this.#create(request, subscriptionsBefore !== undefined);
     const previousLogin = session.loginPermissions;
@@ -217,14 +230,25 @@ export class ConnectCoordinator {
     if (owners.isForbidden(clientId, ownerOf(registry.get(clientId)), username)) throw takeoverForbidden();
   }
 
-  /** Applies to a Clean Start too, which would delete the queue. Errors: NOT_AUTHORIZED, CONNECTION_CLOSED. */
-  async #checkAdoption({ connect, port }: AttachRequest): Promise<void> {
-    const { registry, owners } = this.#deps;
-    const decision = await owners.mayAdopt(
-      port,
-      owners.subscriptionsToAdopt(registry.get(connect.clientId), port.username),
-    );
-    if (decision !== 'allow') throw adoptionRefused(decision);
+  #adoptionOf({ connect: { clientId, cleanStart }, port: { username } }: AttachRequest): Adoption | undefined {
+    const { registry, owners, sameUserOnly } = this.#deps;
+    const { hasAuthorizer } = owners;
+    return owners.adoptionOf(registry.get(clientId), { cleanStart, username, sameUserOnly, hasAuthorizer });
+  }
+
+  /** Returns what is still unchecked, because the anonymous client can subscribe until its connection is closed. */
+  #addedSince(checked: Adoption | undefined, request: AttachRequest): Adoption | undefined {
+    const current = this.#adoptionOf(request);
+    if (current === undefined) return undefined;
+    const filters = new Set(checked?.subscriptions.map(({ topicFilter }) => topicFilter));
+    const subscriptions = current.subscriptions.filter(({ topicFilter }) => !filters.has(topicFilter));
+    return subscriptions.length === 0 ? undefined : { ...current, subscriptions };
+  }
+
+  /** Errors: NOT_AUTHORIZED, CONNECTION_CLOSED. */
+  async #checkAdoption({ port }: AttachRequest, adoption: Adoption): Promise<void> {
+    const decision = await this.#deps.owners.mayAdopt(port, adoption);
+    if (decision !== 'allow') throw adoptionRefused(decision, adoption);
   }
 
   /** A peer of version 0.4 discards another user's session when asked for it. Errors: NOT_AUTHORIZED, MetaError. */

@@ -1,9 +1,10 @@
-// Decides who may use a client id if sessions are reserved for their users (`sessionTakeover: 'same-user'`).
+// Decides who may use a client id if sessions are reserved for their users (`sessionTakeover: 'same-user'`), and
+// which user may take an anonymous session.
 
 import type { ClientIdentity, Decision } from '../../access/authorizer.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import { readsAllOf } from '../../access/read-scope.js';
-import type { HeldSubscription } from '../../cluster/session-takeover.js';
+import type { Adoption, SessionRequest } from '../../cluster/session-takeover.js';
 import type { Session } from '../../sessions/state/session.js';
 import { isOver } from './session-lifecycle.js';
 
@@ -29,24 +30,39 @@ export class SessionOwners {
     return owner ? owner !== username && mayOwn(owner) : false;
   }
 
+  get hasAuthorizer(): boolean {
+    return this.#permissions.checks !== undefined;
+  }
+
   /**
-   * Returns the subscriptions of an anonymous session that mayAdopt() must check. There are none for the user to whom
-   * the id is assigned, whom an anonymous client could otherwise lock out.
+   * Returns what mayAdopt() must check before a user takes an anonymous session, if anything.
+   *
+   * `sameUserOnly` protects the queue, and so applies to a Clean Start too. It exempts the user to whom the id is
+   * assigned, whom an anonymous client could otherwise lock out.
+   *
+   * An authorizer must approve every session that is resumed: it is not asked about single messages, and in an outage
+   * its earlier verdicts stand, which were about another identity.
    */
-  subscriptionsToAdopt(session: Session | undefined, username: string | undefined): readonly HeldSubscription[] {
-    if (session === undefined || isOver(session) || session.username || !username) return [];
-    if (this.#assignedUsers.has(session.clientId)) return [];
-    return Array.from(session.subscriptions.values(), ({ target, record }) => {
+  adoptionOf(session: Session | undefined, request: Omit<SessionRequest, 'clientId'>): Adoption | undefined {
+    const { username, cleanStart, sameUserOnly, hasAuthorizer } = request;
+    if (session === undefined || isOver(session) || session.username || session.subscriptionCount === 0)
+      return undefined;
+    const isReserved = sameUserOnly && !!username && !this.#assignedUsers.has(session.clientId);
+    const isResumed = !cleanStart && session.lifetime === 'durable' && session.expirySeconds > 0;
+    const getsOwner = session.username === undefined && username !== undefined;
+    if (!isReserved && !(hasAuthorizer && isResumed && getsOwner)) return undefined;
+    const subscriptions = Array.from(session.subscriptions.values(), ({ target, record }) => {
       const { topicFilter, qos, noLocal, retainAsPublished, retainHandling } = record;
       return { filter: target.filter, topicFilter, qos, noLocal, retainAsPublished, retainHandling };
     });
+    return { subscriptions, authorizersOnly: !isReserved };
   }
 
-  /** Decides whether a client may receive everything that these subscriptions give an anonymous client. */
-  async mayAdopt(client: ClientIdentity, subscriptions: readonly HeldSubscription[]): Promise<Decision> {
+  /** Decides whether a client may receive what these subscriptions give an anonymous client. */
+  async mayAdopt(client: ClientIdentity, { subscriptions, authorizersOnly }: Adoption): Promise<Decision> {
     const permissions = this.#permissions;
-    const { local = permissions.maySubscribe.bind(permissions), http } = permissions.checks ?? {};
-    for (const check of http ? [local, http] : [local])
+    const { local = permissions.maySubscribe.bind(permissions), authorizers, http } = permissions.checks ?? {};
+    for (const check of [authorizersOnly ? authorizers : local, http].filter((one) => one !== undefined))
       for (let from = 0; from < subscriptions.length; from += CHECK_BATCH) {
         const batch = subscriptions.slice(from, from + CHECK_BATCH);
         const decisions = await Promise.all(batch.map(({ filter, ...request }) => check(client, filter, request)));
@@ -55,7 +71,7 @@ export class SessionOwners {
       }
     // A subscription is granted even if only a part of it is readable.
     const { acl } = permissions;
-    if (acl === undefined || !permissions.readsPart(client)) return 'allow';
+    if (authorizersOnly || acl === undefined || !permissions.readsPart(client)) return 'allow';
     const { clientId, username, loginPermissions } = client;
     const keepsAll = subscriptions.every(({ filter }) => {
       const anonymous = { clientId, topicFilters: [filter] };
