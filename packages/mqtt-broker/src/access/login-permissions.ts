@@ -12,6 +12,7 @@ import { LRUCache } from 'lru-cache';
 import { invalidEntry } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import { birthsOf } from '../protocol/sparkplug-topics.js';
 import { levelsMeet } from '../protocol/topic-filter.js';
 import {
   type AclRule,
@@ -157,10 +158,11 @@ export function narrowLogin(
   action: 'publish' | 'subscribe',
   topics: readonly string[],
 ): string | undefined {
-  // Dead letters also need the rules of their original topics.
+  // Dead letters also need the rules of their original topics, and Sparkplug certificates those of their births.
   if (text === undefined || topics.some(isRefusedMessage)) return text;
   const { source, rules, claims, lists } = decodeLogin(text);
+  const judged = action === 'subscribe' ? [...topics, ...topics.flatMap(birthsOf)] : topics;
   const mayDecide = (rule: AclRule): boolean =>
-    (rule.action === 'all' || rule.action === action) && topics.some((topic) => levelsMeet(widestOf(rule), topic));
+    (rule.action === 'all' || rule.action === action) && judged.some((topic) => levelsMeet(widestOf(rule), topic));
   return JSON.stringify({ source, rules: rules?.filter(mayDecide).map(({ line }) => line), claims, lists });
 }

@@ -3,6 +3,7 @@
 // delayed message has no client that could try again, so it is published.
 
 import { quoted } from '../protocol/quote-client-text.js';
+import { birthsOf } from '../protocol/sparkplug-topics.js';
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import { type Acl, plainNamesOf } from './acl.js';
 import { type AclRule, claimsIn, widestOf } from './acl-rule.js';
@@ -222,7 +223,9 @@ export class ProvisionalDenials {
     const lacked = [...counted, ...this.#previewedClaims].filter(
       (name) => plainNamesOf(client).claims?.[name] === undefined,
     );
-    // A dead letter also depends on the rules for its original topic.
-    return lacked.length > 0 && (isRefusedMessage(topic) || this.#acl.dependsOn(lacked, { client, action, topic }));
+    if (lacked.length === 0) return false;
+    // A dead letter also depends on the rules for its original topic, and a certificate on those for its birth.
+    const judged = action === 'subscribe' ? [topic, ...birthsOf(topic)] : [topic];
+    return isRefusedMessage(topic) || judged.some((one) => this.#acl.dependsOn(lacked, { client, action, topic: one }));
   }
 }

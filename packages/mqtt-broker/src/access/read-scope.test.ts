@@ -20,6 +20,8 @@ const originals = ['a', 'b', '$a', '$b', '$SYS', '$refused', '$refused/a/a', '$r
   `${first}/a`,
   `${first}/b`,
 ]);
+const CERTIFICATES = '$sparkplug/certificates/spBv1.0/';
+const BIRTH_RULES = ['#', 'a/#', 'b/#', '+/NBIRTH/a', 'a/DBIRTH/#'].map((rest) => `spBv1.0/${rest}`);
 
 it.each([
   { kind: 'topic', topics: topicsOf(4), filter: plainFilter, read: fc.oneof(fc.constant('#'), plainFilter) },
@@ -32,7 +34,17 @@ it.each([
     filter: fc.oneof(deadLetterFilter, fc.constantFrom('#', 'a/#', '+/a', '$a/#')),
     read: deadLetterFilter,
   },
-])('agrees with a comparison of every $kind', ({ topics, filter, read }) => {
+  ...['', '$refused/$share/a/', '$refused/a/'].map((prefix) => ({
+    kind: `certificate below "${prefix}"`,
+    topics: ['a', 'b', 'c'].flatMap((group) =>
+      ['NBIRTH/a', 'NBIRTH/b', 'DBIRTH/a/a', 'DBIRTH/b/a', 'c'].map(
+        (rest) => `${prefix}${CERTIFICATES}${group}/${rest}`,
+      ),
+    ),
+    filter: fc.constantFrom('#', '$refused/#', '$sparkplug/#', `${CERTIFICATES}a/#`, ...BIRTH_RULES),
+    read: fc.constantFrom(`${prefix}${CERTIFICATES}#`, `${prefix}${CERTIFICATES}a/#`),
+  })),
+])('agrees with a comparison of every $kind', ({ kind, topics, filter, read }) => {
   const rule = fc
     .tuple(fc.constantFrom('allow', 'deny'), fc.constantFrom('', 'user=ann ', 'user=bob '), filter)
     .map(([verdict, who, topic]) => parseConfiguredRule(`${verdict} subscribe ${who}${topic}`));
@@ -49,5 +61,5 @@ it.each([
       acl.mayRead({ ...OFFLINE_CLIENT, clientId, username, loginPermissions }, topic) === 'allow';
     expect(readsAllOf(acl, ann, bob)).toBe(topics.every((topic) => !reads(bob, topic) || reads(ann, topic)));
   });
-  fc.assert(property, { numRuns: 400, seed: 1 });
+  fc.assert(property, { numRuns: kind.startsWith('certificate') ? 100 : 400, seed: 1 });
 });

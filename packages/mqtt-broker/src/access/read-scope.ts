@@ -6,10 +6,12 @@
 // It is enough to try those topics.
 //
 // The rules for a dead letter's original topic count as two more lists. Groups and bridges are compared separately.
+// The same holds for the rules for the birth that a Sparkplug certificate copies.
 
 import { isDeepStrictEqual } from 'node:util';
 import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.js';
-import { covers, levelsMeet } from '../protocol/topic-filter.js';
+import { BIRTH_FILTERS, CERTIFICATES } from '../protocol/sparkplug-topics.js';
+import { covers, intersectionOf, levelsMeet } from '../protocol/topic-filter.js';
 import type { Acl } from './acl.js';
 import { widestOf } from './acl-rule.js';
 import type { ClientIdentity, Verdict } from './authorizer.js';
@@ -33,6 +35,8 @@ interface Part {
   readonly filter: string;
   readonly prefix?: string;
   readonly original?: string | undefined;
+  /** Set if the filter matches only the certificates of these births, or their dead letters. */
+  readonly births?: string;
 }
 
 function partsOf(filter: string): Part[] {
@@ -43,7 +47,14 @@ function partsOf(filter: string): Part[] {
     { filter, prefix: '$refused/+/$refused/$share/+/', original: bridged && '#' },
     { filter, prefix: '$refused/+/$refused/+/', original: bridged && '#' },
   ].filter(({ original }) => original !== undefined);
-  return parts.length > 0 ? parts : [{ filter }];
+  return (parts.length > 0 ? parts : [{ filter }]).flatMap((part) => [part, ...certificatesIn(part)]);
+}
+
+function certificatesIn(part: Part): Part[] {
+  return BIRTH_FILTERS.flatMap((births) => {
+    const filter = intersectionOf(part.filter, (part.prefix ?? '') + CERTIFICATES + births);
+    return filter === undefined ? [] : { ...part, filter, births };
+  });
 }
 
 type RuleList = ReturnType<Acl['readRules']>['server'];
@@ -59,7 +70,7 @@ export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean 
     const others = ruleLists(acl, second.client, part);
     // A login can change the default, even if none of its rules applies.
     const isSame = one.loginPermissions === other.loginPermissions && isDeepStrictEqual(own, others);
-    if (isSame && one.topicFilters.includes(filter)) return true;
+    if (isSame && one.topicFilters.some((wide) => covers(wide, filter))) return true;
     const isMissed = (topic: string): boolean => second.mayRead(topic) && !first.mayRead(topic);
     return !someTopic(part, { own, others, filters: one.topicFilters }, isMissed);
   });
@@ -107,12 +118,12 @@ function someTopic(
   return allowed.some((some) => combine([some], denied).some((met) => generalTopics(met, levelsMax).some(isMissed)));
 }
 
-function ruleLists(acl: Acl, client: ClientIdentity, { filter, prefix, original }: Part): RuleList[] {
-  const ofOriginal = original === undefined ? [] : Object.values(acl.readRules(client, original));
-  return [
-    ...Object.values(acl.readRules(client, filter)),
-    ...ofOriginal.map((list) => list.map(([verdict, rule]) => [verdict, prefix + rule] as const)),
-  ];
+function ruleLists(acl: Acl, client: ClientIdentity, { filter, prefix = '', original, births }: Part): RuleList[] {
+  const below = (root: string, topics: string | undefined): RuleList[] =>
+    Object.values(topics === undefined ? {} : acl.readRules(client, topics)).map((list) =>
+      list.map(([verdict, rule]) => [verdict, root + rule] as const),
+    );
+  return [...below('', filter), ...below(prefix, original), ...below(prefix + CERTIFICATES, births)];
 }
 
 function permissionsOf(acl: Acl, { clientId, username, loginPermissions, topicFilters }: ReadScope) {

@@ -10,6 +10,7 @@ import type { MqttError } from '../../protocol/errors.js';
 import { TEXT_BYTES_MAX } from '../../protocol/packet-writer.js';
 import type { PublishPacket } from '../../protocol/packets.js';
 import { tooLarge } from '../../protocol/publish-frame.js';
+import { CERTIFICATES } from '../../protocol/sparkplug-topics.js';
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
 
 /** The third character of `spBv1.0/`. Every message is checked, and startsWith() would cost a call. */
@@ -26,7 +27,7 @@ export function birthCertificateOf({
   if (topicName.length < 3 || topicName.charCodeAt(2) !== UPPER_B || !BIRTH.test(topicName)) return undefined;
   const messageExpiryInterval = properties?.messageExpiryInterval;
   const copied = { payload, qos, retain: true, properties, messageExpiryInterval };
-  const certificate = { topicName: `$sparkplug/certificates/${topicName}`, ...copied };
+  const certificate = { topicName: CERTIFICATES + topicName, ...copied };
   const topicBytes = utf8Bytes(certificate.topicName);
   return topicBytes > TEXT_BYTES_MAX ? tooLarge('a topic name', topicBytes, TEXT_BYTES_MAX) : certificate;
 }
