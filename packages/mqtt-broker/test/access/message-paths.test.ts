@@ -225,7 +225,7 @@ it.each<[string, string, () => Promise<string[]>]>([
     () => read('refused', [`$refused/$share/work/jobs/globex/x`, `$refused/$share/work/${JOB}`]),
   ],
   [
-    "a stream's former filter, to its reader",
+    "a stream's former filter, to its reader [alone: only this broker changes the stream]",
     DEVICE,
     async () => {
       await publish('former/x');

@@ -280,6 +280,25 @@ describe('In a cluster', () => {
     expect((await cluster.connect(await cluster.start(3), owner)).sessionPresent).toBe(true);
   });
 
+  it('an anonymous session that a node of version 0.13 hands over unchecked is returned', async () => {
+    cluster = new Cluster();
+    const deps = { clock: cluster.clock, timeoutMs: 5000, http: undefined };
+    cluster.permissions = new PolicyPermissions(new Acl([], {}), new GuestAuthorizer(), deps);
+    const [one, two] = [await cluster.start(1), await cluster.start(2)];
+    const anonymous = { ...owner, username: undefined };
+    (await cluster.connect(one, anonymous)).subscribe('meters/#', { qos: 1 });
+    await cluster.pass(100);
+    const { takeover } = two.cluster;
+    const request = takeover.request.bind(takeover);
+    jest
+      .spyOn(takeover, 'request')
+      .mockImplementation((asked, ticket) => request({ ...asked, hasAuthorizer: false }, ticket));
+    await expect(cluster.connect(two, { ...owner, username: 'guest' })).rejects.toMatchObject(REFUSED);
+    expect(one.cluster.takeover.given).toBe(1);
+    await cluster.pass(100);
+    expect((await cluster.connect(one, anonymous)).sessionPresent).toBe(true);
+  });
+
   it('the session of a crashed node is protected', async () => {
     const [one, two] = await start('same-user', 'same-user');
     (await cluster.connect(one, owner)).subscribe('meters/#', { qos: 1 });
