@@ -226,7 +226,12 @@ export class DurableInflight implements PacketIds {
     return [...all.filter((entry) => !awaitsResend(entry)), ...all.filter(awaitsResend)];
   }
 
+  setResendDue(entry: InflightEntry, isDue: boolean): void {
+    entry.isResendDue = isDue;
+  }
+
   onResent(entry: InflightEntry): void {
+    entry.isResendDue = false;
     if (!entry.isRestored) return;
     entry.isRestored = false;
     this.#moveToEnd(entry);

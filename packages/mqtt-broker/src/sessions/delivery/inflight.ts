@@ -30,6 +30,8 @@ interface Handshake {
   isDropped?: boolean;
   /** Set from its restoration until its first resend. Earlier messages may be unread until then. */
   isRestored?: boolean;
+  /** Whether the current connection has yet to send it again. Until then, it takes no send quota. */
+  isResendDue?: boolean;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
   stage: 'unsent' | 'sent' | 'releasing' | 'released';
   /**

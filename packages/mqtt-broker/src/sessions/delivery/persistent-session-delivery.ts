@@ -196,9 +196,10 @@ export class PersistentSessionDelivery
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
       const isRejected = mayNeedDeadLetter(entry) && entry.deadLetter !== undefined;
       if (isRejected) void this.#completeRejected(link, entry);
-      if (entry.stage === 'released' || entry.stage === 'releasing' || isRejected)
-        window.spend(); // an unfinished handshake uses send quota
-      else this.#resend.push(entry);
+      const isDue = isUnreceived(entry) && !isRejected;
+      inflight.setResendDue(entry, isDue);
+      if (isDue) this.#resend.push(entry);
+      else window.spend(); // an unfinished handshake uses send quota
       if (entry.step === 'failed') inflight.logStage(entry);
     }
   }
@@ -635,7 +636,7 @@ export class PersistentSessionDelivery
     const { qos, stage, monitored, deadLetter } = entry;
     if (deadLetter !== undefined) return true;
     if (rejection === undefined || qos !== 2 || stage !== 'sent') return false;
-    if (this.#resend.includes(entry)) {
+    if (entry.isResendDue) {
       this.#inflight.onEarlyRejection(entry, rejection);
       return true;
     }
@@ -685,7 +686,7 @@ export class PersistentSessionDelivery
    */
   #spendIfNotResent(packetId: number): void {
     const entry = this.#isResending ? this.#inflight.get(packetId) : undefined;
-    if (entry !== undefined && isUnreceived(entry) && this.#resend.includes(entry)) this.#window.spend();
+    if (entry?.isResendDue && isUnreceived(entry)) this.#window.spend();
   }
 
   #completed(packetId: number, reason?: ReasonCode, text?: string): void {
