@@ -139,7 +139,7 @@ export class PeerConnectionPool {
     } catch (err) {
       this.#frameFailures.log(
         { node: from.node, type: frame.type, err },
-        'a frame from a peer broker could not be handled, so its connection is replaced; QoS 0 messages may be lost',
+        'a frame from a peer broker could not be handled, so its connection is replaced; its message, and QoS 0 messages behind it, may be lost',
       );
       throw err;
     }

@@ -2,6 +2,7 @@
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { PacketWriter } from '../../src/protocol/packet-writer.js';
+import { Dispatcher } from '../../src/publishing/publish/dispatcher.js';
 import { DeletionStore } from '../../src/storage/losses/deletion-store.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 
@@ -113,4 +114,15 @@ it('A Sparkplug birth whose certificate would have too long a topic is delivered
   expect(payloadsOf(host)).toEqual(['birth']);
   expect(await test.losses()).toEqual(['tooLarge $sparkplug/certificates 1']);
   expect(test.error).toHaveBeenCalledTimes(1);
+});
+
+it('A failed dispatch of a Sparkplug certificate is logged', async () => {
+  await using test = await start();
+  await (await test.connect()).subscribe('$sparkplug/#');
+  jest.spyOn(Dispatcher.prototype, 'dispatch').mockImplementation(() => {
+    throw new Error('a bug');
+  });
+  (await test.connect()).publish({ topicName: 'spBv1.0/g/NBIRTH/n', payload: 'birth' });
+  await test.idle();
+  expect(test.error.mock.calls).toEqual([['a Sparkplug certificate could not be published', expect.anything()]]);
 });

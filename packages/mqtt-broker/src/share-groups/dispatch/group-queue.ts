@@ -150,6 +150,9 @@ const DISCARDED_AS: Partial<Record<Failure['cause'], DiscardCause>> = {
   tooLarge: 'tooLarge',
 };
 
+/** The group does not learn which of the two it was. A member's broker logs the second as an error. */
+const TOO_LARGE = "the members' Maximum Packet Size was exceeded, or their copy could not be encoded";
+
 type SendOutcome = 'taken' | 'refused' | 'excluded';
 
 export class GroupQueue implements GroupOutcomes, GuardedQueue {
@@ -633,7 +636,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const { stats } = this.#deps;
     const queue = shareName(this.#source.name);
     if (cause === 'tooLarge') stats.drop(cause, { client: queue, topic: item.message.topicName }); // [MQTT-3.1.2-25]
-    if (item.message.qos > 0) stats.discards.record({ queue, cause });
+    if (item.message.qos > 0)
+      stats.discards.record({ queue, cause, ...(cause === 'tooLarge' && { details: TOO_LARGE }) });
     this.#finish(item);
   }
 
