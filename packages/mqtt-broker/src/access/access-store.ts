@@ -265,7 +265,7 @@ export class AccessStore {
 
   /** @internal Errors: MetaError. */
   async user(name: string): Promise<User | undefined> {
-    const record = isTooLong(name) ? undefined : await this.#user(name);
+    const record = isUnstorable(name) ? undefined : await this.#user(name);
     return record && toUser(name, record);
   }
 
@@ -277,7 +277,7 @@ export class AccessStore {
 
   /** @internal Returns the rules of one set, if it exists. Errors: MetaError. */
   async ruleSet(name: string): Promise<readonly string[] | undefined> {
-    const found = isTooLong(name) ? undefined : await this.#meta.get(aclPrefix(this.#tenant) + name);
+    const found = isUnstorable(name) ? undefined : await this.#meta.get(aclPrefix(this.#tenant) + name);
     return found && (rulesIn(found.value) ?? []);
   }
 
@@ -475,11 +475,15 @@ function fieldOf(value: Buffer, name: string): unknown {
   }
 }
 
-const isTooLong = (name: string): boolean => Buffer.byteLength(name) > NAME_BYTES_MAX;
+/** Such a name cannot be part of a key, so it has no record. */
+const isUnstorable = (name: string): boolean => Buffer.byteLength(name) > NAME_BYTES_MAX || /\p{Cs}/u.test(name);
 
 function checkName(name: string): void {
   check.string('name', name);
-  if (name === '' || isTooLong(name) || /\p{Cc}/u.test(name)) {
-    throw new MqttError('INVALID_OPTION', `a name must have 1 to ${NAME_BYTES_MAX} bytes and no control characters`);
+  if (name === '' || isUnstorable(name) || /\p{Cc}/u.test(name)) {
+    throw new MqttError(
+      'INVALID_OPTION',
+      `a name must have 1 to ${NAME_BYTES_MAX} bytes and no control characters or unpaired surrogates`,
+    );
   }
 }

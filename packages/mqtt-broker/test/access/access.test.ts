@@ -475,11 +475,13 @@ describe('Users in the metadata', () => {
     for (const [name, password] of [
       ['', 'x'],
       ['a\n', 'x'],
+      ['a\ud800', 'x'],
       ['a', ''],
       ['x'.repeat(1025), 'x'],
     ] as const) {
       await expect(store.setUser(name, password)).rejects.toMatchObject({ code: 'INVALID_OPTION' });
     }
+    expect([await store.user('a\ud800'), await store.ruleSet('a\ud800')]).toEqual([undefined, undefined]);
   });
 
   it('with an unreadable record cannot log in with any password', async () => {

@@ -191,6 +191,7 @@ describe('A ban', () => {
     for (const wrong of [
       ban('client', ''),
       ban('client', 'a\n'),
+      ban('client', 'a\ud800'),
       ban('user', 'x'.repeat(1025)),
       ban('address', '10.0.0.0/33'),
       ban('address', 'example.org'),
