@@ -61,7 +61,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     newBacklog,
     endOf: (shard) => stored.dispatched.endOf(shard),
     knownEndOf: (shard) => stored.dispatched.knownEndOf(shard),
-    registry: new SessionRegistry(deps.quotas),
+    registry: new SessionRegistry(deps.deferredCalls, deps.quotas),
   };
 
   const delivery: DeliveryComponents = createDeliveryComponents(context, {

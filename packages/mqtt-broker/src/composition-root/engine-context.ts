@@ -13,6 +13,7 @@ import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { ResolvedEngineOptions } from '../engine/contract/engine-options.js';
 import type { SessionRegistry } from '../engine/session-lifecycle/session-registry.js';
 import type { BackpressureGate } from '../limits/backpressure-gate.js';
+import type { DeferredCalls } from '../limits/deferred-calls.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { QueueBurstPolicy } from '../limits/payload-limits.js';
 import type { QuotaTable } from '../limits/quota-table.js';
@@ -33,6 +34,7 @@ export interface CreateEngineDeps {
   readonly storageClock?: Clock;
   readonly logger: Logger;
   readonly calls: PendingCalls;
+  readonly deferredCalls: DeferredCalls;
   readonly permissions: CurrentPermissions;
   readonly traces: PacketTraces;
   readonly events: EventLog;

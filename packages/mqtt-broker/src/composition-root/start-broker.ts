@@ -49,6 +49,7 @@ import { EventLog } from '../diagnostics/event-log.js';
 import { PacketTraces } from '../diagnostics/packet-traces.js';
 import { plausibleClocks } from '../engine/session-lifecycle/fallback-clock.js';
 import type { Engine } from '../engine.js';
+import { DeferredCalls } from '../limits/deferred-calls.js';
 import { connectionsWithin } from '../limits/descriptor-reserve.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { LoginPacer } from '../limits/login-pacer.js';
@@ -337,6 +338,10 @@ async function openBroker(
     claimOf: (login, name) => decodeLogin(login).claims[name],
   });
 
+  // The application's calls that wait for the end of a dispatch.
+  const deferredCalls = new DeferredCalls(clock);
+  opened.deferredCalls = deferredCalls;
+
   const engineOptions = { ...options.engine, ...payloadLimits.engine };
   // The message path and the sessions, from create-engine.ts.
   const engine: Engine = await createEngine(engineOptions, {
@@ -347,6 +352,7 @@ async function openBroker(
     clock: clocks.stored,
     storageClock: clocks.access,
     calls,
+    deferredCalls,
     logger,
     traces,
     events,
@@ -435,6 +441,7 @@ async function openBroker(
   const connectionDeps: ConnectionDeps = {
     serves: 'clients',
     engine,
+    deferredCalls,
     authenticate,
     clientIds: new Map(Object.entries(auth.clientIds ?? {})),
     extension: { current: undefined }, // the Broker sets it when the aedes API is first used

@@ -3,6 +3,7 @@
 import type { Authentication } from '../access/authenticator.js';
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
 import type { LinkToSession } from '../engine/contract/engine-contract.js';
+import type { DeferredCalls } from '../limits/deferred-calls.js';
 import type { PeerAddress } from '../network/transport/transport.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
@@ -33,6 +34,9 @@ export type Authorize<Request> = (request: Request) => Checked<Request>;
 export interface ExtendedConnection extends SessionPort {
   readonly cleanStart: boolean;
   readonly requestedSessionExpiry: number;
+  readonly deferredCalls: DeferredCalls;
+  /** Whether reading is paused for the authorization of a PUBLISH or SUBSCRIBE. */
+  readonly isAuthorizing: boolean;
   closeByExtension(): void;
 }
 

@@ -12,6 +12,7 @@ import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { RevocationTracker } from '../access/revocation-tracker.js';
 import type { SessionEngine } from '../engine/contract/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
+import type { DeferredCalls } from '../limits/deferred-calls.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { LoginPacer } from '../limits/login-pacer.js';
 import type { NamePatterns } from '../limits/name-patterns.js';
@@ -99,6 +100,7 @@ export interface ConnectionDeps {
   /** Only the bridges of this broker have client ids such as `$bridge/cloud`. */
   readonly serves: 'clients' | 'a bridge';
   readonly engine: SessionEngine;
+  readonly deferredCalls: DeferredCalls;
   /** `last` is tried after the broker's own authenticators. */
   readonly authenticate: (credentials: Credentials, last?: Authenticator) => Promise<Authentication>;
   /** The only client id that a user may connect with, by user name. */

@@ -13,6 +13,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
 import { isOutage, isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
+import type { DeferredCalls } from '../limits/deferred-calls.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
@@ -54,6 +55,7 @@ const UNDELIVERED =
 export interface Recipient extends ClientIdentity, Pick<SessionPort, 'writeBuffer' | 'disconnect'> {
   /** 0 for a session that ends with its connection. */
   readonly requestedSessionExpiry: number;
+  readonly deferredCalls: DeferredCalls;
 }
 
 /** Returns the onDiscard hook, if it is set, as a function that logs its failures. */
@@ -162,6 +164,7 @@ export class HookRunner {
   }
 
   maySend(client: Recipient, message: DeliveredMessage, { retain }: DeliveryContext): boolean | DeliveryChange {
+    client.deferredCalls.runningHooks++;
     try {
       return this.deliver(client, message, retain);
     } catch (error) {
@@ -170,6 +173,8 @@ export class HookRunner {
         UNDELIVERED,
       );
       return message.qos > 0 && client.requestedSessionExpiry > 0 && this.#leaveInFlight(client);
+    } finally {
+      client.deferredCalls.runningHooks--;
     }
   }
 

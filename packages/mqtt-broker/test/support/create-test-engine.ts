@@ -10,6 +10,7 @@ import { EventLog } from '../../src/diagnostics/event-log.js';
 import { PacketTraces } from '../../src/diagnostics/packet-traces.js';
 import type { ResolvedEngineOptions } from '../../src/engine/contract/engine-options.js';
 import type { Engine } from '../../src/engine.js';
+import { DeferredCalls } from '../../src/limits/deferred-calls.js';
 import { LimitViolationReporter } from '../../src/limits/limit-violation-reporter.js';
 
 type TestEngineDeps = Pick<CreateEngineDeps, 'storage' | 'meta' | 'clock'> & Partial<CreateEngineDeps>;
@@ -29,6 +30,7 @@ export function createTestEngine(options: ResolvedEngineOptions, deps: TestEngin
   const { cluster = singleNodeCluster({ clock, logger, limitReporter }), ownership = cluster.ownershipCheck() } = deps;
   return createEngine(options, {
     calls: new PendingCalls(clock),
+    deferredCalls: new DeferredCalls(clock),
     ...deps,
     sessionMeta,
     logger,

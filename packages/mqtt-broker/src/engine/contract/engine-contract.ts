@@ -30,6 +30,7 @@ import type { ReasonCode } from '../../protocol/reason-codes.js';
 import type { AckStats } from '../../publishing/publish/ack-latency.js';
 import type { SilenceCounts } from '../../publishing/silence/silence-report.js';
 import type { ConsumeOptions, StreamMessage } from '../../publishing/streams/in-process-consumers.js';
+import type { DirectOutcome } from '../../sessions/delivery/delivery-interfaces.js';
 import type {
   LocalMessage,
   MessageListener,
@@ -109,9 +110,10 @@ export interface LinkToSession {
   onUnsubscribe(packet: UnsubscribePacket): void;
   /**
    * Sends a message to this client only, regardless of its subscriptions. A QoS 1 or 2 message is resent until
-   * acknowledged, but is not stored. Nothing is sent before start().
+   * acknowledged, but is not stored. Nothing is sent before start(). After `full`, try again in the observer's
+   * onCapacity().
    */
-  send(message: LocalMessage): void;
+  send(message: LocalMessage): DirectOutcome;
   /** Resumes delivery after the write buffer has drained below its high-water mark. */
   onWritable(): void;
   /** Called when the client has closed. Packets already received are still processed, but nothing more is sent. */

@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger as logger } from '@robustmq/stdx/logger';
+import { DeferredCalls } from '../../limits/deferred-calls.js';
 import { MqttError } from '../../protocol/errors.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import { WillPublisher } from '../../publishing/will/will-publisher.js';
@@ -63,7 +64,7 @@ const store = {
 
 beforeEach(() => {
   clock = new ManualClock();
-  registry = new SessionRegistry();
+  registry = new SessionRegistry(new DeferredCalls(clock));
   cluster = { epoch: THIS_BROKER, tickets: { highest: 0 }, mayBeEvicted: false };
   [stored, failures, calls, logged, slowStorage] = [undefined, {}, [], [], undefined];
   const step = (name: string, failure: keyof typeof failures) => async () => {

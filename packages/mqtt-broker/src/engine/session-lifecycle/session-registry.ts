@@ -5,6 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { clientKind } from '../../access/client-kinds.js';
 import type { SessionTicket } from '../../cluster/session-takeover.js';
+import type { DeferredCalls } from '../../limits/deferred-calls.js';
 import type { QuotaTable } from '../../limits/quota-table.js';
 import type { PersistentSessionDelivery } from '../../sessions/delivery/persistent-session-delivery.js';
 import { ClientLock } from '../../sessions/state/client-lock.js';
@@ -12,7 +13,7 @@ import type { Session } from '../../sessions/state/session.js';
 
 export class SessionRegistry {
   readonly #sessions = new ChurnMap<string, Session>();
-  readonly #clientLock = new ClientLock();
+  readonly #clientLock: ClientLock;
   readonly #bridgeIds = new Set<string>();
   readonly #quotas: QuotaTable | undefined;
   /** Number of persistent sessions. */
@@ -20,7 +21,8 @@ export class SessionRegistry {
   /** Called while the session still has its subscriptions and its queue. */
   onRemoving = (_session: Session): void => {};
 
-  constructor(quotas?: QuotaTable) {
+  constructor(deferredCalls: DeferredCalls, quotas?: QuotaTable) {
+    this.#clientLock = new ClientLock(deferredCalls);
     this.#quotas = quotas;
     if (quotas !== undefined) quotas.sessions = () => this.#clientSessions();
   }

@@ -48,6 +48,7 @@ export class SessionRouting {
   /** Resumes delivery to a session that has free capacity or a connection again. */
   onCapacity(session: Session): void {
     const { orders, retainedReader, shareDispatcher, replays, inboxes } = this.#deps;
+    session.link?.port.observer?.onCapacity(); // first, because its few messages would never pass a backlog
     orders.of(session)?.advance();
     retainedReader.resume(session);
     inboxes.onCapacity(session);

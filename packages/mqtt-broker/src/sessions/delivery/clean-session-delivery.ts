@@ -12,6 +12,7 @@ import type { StoredAt } from '../../storage/log/message-position.js';
 import {
   type Assignment,
   type DeliveryLink,
+  type DirectOutcome,
   type OfferOutcome,
   type QueueContents,
   type QueueEnd,
@@ -140,8 +141,17 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     const link = this.#link;
     if (link === undefined || link.port.isLeaving) return;
     const sending = { message, terms, assignment: undefined };
-    if (this.#window.quota === 0 || this.#waiting > 0 || link.port.congested) this.#wait(sending);
+    if (this.capacity === 0) this.#wait(sending);
     else this.#sendNow(link, sending);
+  }
+
+  deliverDirect(message: OutgoingMessage, terms: SubscriptionGrant): DirectOutcome {
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving) return 'full';
+    const sending = { message, terms, assignment: undefined };
+    if (this.capacity > 0) return this.#sendNow(link, sending) ? 'taken' : 'dropped';
+    if (!this.#openQueue().hasRoomFor(message)) return 'full';
+    return this.#wait(sending) ? 'taken' : 'dropped';
   }
 
   deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
@@ -160,14 +170,15 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     else if (this.#window.endReservation()) this.onWritable();
   }
 
-  #sendNow(link: DeliveryLink, sending: Waiting): void {
+  /** Returns false if the message exceeds a limit. */
+  #sendNow({ port }: DeliveryLink, sending: Waiting): boolean {
     const { message } = sending;
-    if (link.port.writeBuffer.acceptsVolatile(message)) sendPublish(link.port, sending, this.#deps.stats, this);
-    else {
-      const { clientId } = this.#session;
-      const topic = message.topicName;
-      this.#deps.stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
-    }
+    const { stats } = this.#deps;
+    if (port.writeBuffer.acceptsVolatile(message)) return sendPublish(port, sending, stats, this) !== 'tooLarge';
+    const { clientId } = this.#session;
+    const topic = message.topicName;
+    stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
+    return false;
   }
 
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, _at: StoredAt): void {
@@ -277,9 +288,17 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     }
   }
 
-  #wait(waiting: Waiting): void {
+  /** Returns false if the message exceeds a limit. */
+  #wait(waiting: Waiting): boolean {
+    const queue = this.#openQueue();
+    const isQueued = queue.push(waiting, { clientId: this.#session.clientId }) === 'waits';
+    if (isQueued) this.#queued++;
+    if (queue.isCrowded) this.#link?.port.writeBuffer.expedite();
+    return isQueued;
+  }
+
+  #openQueue(): SubscriberQueue<Waiting> {
     this.#queue ??= new SubscriberQueue(this.#deps, this.#link?.port.writeBuffer.burstBytes);
-    if (this.#queue.push(waiting, { clientId: this.#session.clientId }) === 'waits') this.#queued++;
-    if (this.#queue.isCrowded) this.#link?.port.writeBuffer.expedite();
+    return this.#queue;
   }
 }

@@ -70,6 +70,9 @@ export interface ConnectionLoss {
 /** Why one member cannot get a message: a hook or rule withholds it, or it exceeds the Maximum Packet Size. */
 export type Exclusion = 'withheld' | 'tooLarge';
 
+/** `full`: nothing has happened, and the message may be offered again. `dropped`: it exceeds a limit, and is recorded. */
+export type DirectOutcome = 'taken' | 'full' | 'dropped';
+
 /** Asks the member's broker to follow a message until it is acknowledged (share-groups/members/member-inbox.ts). */
 export interface Monitoring {
   /** 0 for no timeout. */
@@ -179,6 +182,8 @@ export interface SessionDelivery {
   end(): void;
   /** Delivers a message of QoS 1 or 2 that was not stored. */
   deliver(message: OutgoingMessage, terms: SubscriptionGrant): void;
+  /** Like deliver(), for a sender that can wait for room in the send window or the queue. */
+  deliverDirect(message: OutgoingMessage, terms: SubscriptionGrant): DirectOutcome;
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void;
   /** Sends a subscription's retained message at QoS 1 or 2, which is never queued. In its turn, it passes congestion. */
   deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused';

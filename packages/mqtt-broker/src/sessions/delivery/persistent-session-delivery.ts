@@ -37,6 +37,7 @@ import {
   type AssignmentOwner,
   type DeadLetterWriter,
   type DeliveryLink,
+  type DirectOutcome,
   type GroupAssignment,
   NO_OWNER,
   type OfferOutcome,
@@ -344,17 +345,19 @@ export class PersistentSessionDelivery
   }
 
   deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    if (this.#link?.port.isLeaving !== false || this.deliverDirect(message, terms) !== 'full') return;
+    const { topicName: topic } = message;
+    this.#deps.stats.onQueueFull('queue', { client: this.queue, topic }, () => ({ consumer: this.consumer, topic }));
+  }
+
+  /** Only the send window can hold a message that is not in the log. */
+  deliverDirect(message: OutgoingMessage, terms: SubscriptionGrant): DirectOutcome {
     assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
     const link = this.#link;
-    if (link === undefined || link.port.isLeaving) return;
-    if (this.capacity === 0) {
-      const { clientId: client } = link.port;
-      const { topicName: topic } = message;
-      this.#deps.stats.onQueueFull('queue', { client, topic }, () => ({ consumer: this.#deps.consumer, topic }));
-      return;
-    }
+    if (link === undefined || link.port.isLeaving || this.capacity === 0) return 'full';
     message.own();
-    this.#send(link, { message, terms, at: undefined, assignment: undefined });
+    const outcome = this.#send(link, { message, terms, at: undefined, assignment: undefined });
+    return outcome === 'tooLarge' ? 'dropped' : 'taken';
   }
 
   // Retained messages, and their order among the stored ones.

@@ -13,6 +13,8 @@ import type { OutboundAliases } from './outbound-aliases.js';
 /** Callbacks for the protocol events of one connected client. No method may throw. */
 export interface ClientObserver {
   onPing(): void;
+  /** Called when the send window or the queue may have room again. */
+  onCapacity(): void;
   /** Called when a QoS 1 or 2 message is first sent. Not called for QoS 2 in persistent sessions. */
   onSent(message: DeliveredMessage, packetId: number): void;
   /** Called on PUBACK (QoS 1) or PUBCOMP (QoS 2). */

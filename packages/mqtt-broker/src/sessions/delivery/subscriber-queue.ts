@@ -71,6 +71,11 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return !this.#fits(1, NO_HEADROOM);
   }
 
+  /** The node's budget may still refuse the message. */
+  hasRoomFor({ heldBytes }: OutgoingMessage): boolean {
+    return this.#fits(heldBytes, NO_HEADROOM);
+  }
+
   #fits(bytes: number, headroom: { readonly messages: number; readonly bytes: number }): boolean {
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     const queuedBytes = this.#backlog.bytes;

@@ -55,6 +55,8 @@ export interface AppenderShard<P> {
   end: Offset;
   accumulating: Batch<P> | undefined;
   readonly inFlight: Batch<P>[];
+  /** The batch that has left `inFlight`, while its publications are being reported to the handler. */
+  reporting: Batch<P> | undefined;
   /**
    * When storage rejects a batch, this is set to the last batch already sent. All batches up to this one are rejected
    * too. Unset when that batch ends.

@@ -6,7 +6,8 @@
 // Invariants:
 //   - onStored is called in offset order, which is the order of enqueue() and enqueueAfterPending().
 //   - A publication without a record (QoS 0, or no persistent subscriber) is released after everything that was
-//     enqueued before it. It therefore cannot overtake an earlier message of its publisher.
+//     enqueued before it. It therefore cannot overtake an earlier message of its publisher. A shard stays busy until
+//     its last batch has been reported, because the handler runs an application's listeners, which may publish.
 //   - `end` advances past a record before onStored is called for it. A reader that reads up to `end` therefore sees
 //     every dispatched record exactly once.
 //   - An append with a lost response (UNKNOWN_OUTCOME) stays pending until a read of the shard reveals its outcome.
@@ -172,6 +173,7 @@ export class ShardAppender<P> {
       backlog,
       accumulating: undefined,
       inFlight: [],
+      reporting: undefined,
       lastRefused: undefined,
       lost: 0,
       isFull: false,
@@ -198,8 +200,13 @@ export class ShardAppender<P> {
   }
 
   isBusy(shard: number): boolean {
-    const { accumulating, inFlight } = this.#at(shard);
-    return accumulating !== undefined || inFlight.length > 0;
+    const { accumulating, inFlight, reporting } = this.#at(shard);
+    return accumulating !== undefined || inFlight.length > 0 || reporting !== undefined;
+  }
+
+  /** Whether the handler is being told the outcome of one of the shard's batches. */
+  isReporting(shard: number): boolean {
+    return this.#at(shard).reporting !== undefined;
   }
 
   /**
@@ -260,7 +267,7 @@ export class ShardAppender<P> {
    */
   enqueueAfterPending(shard: number, publication: P, bytes: number): void {
     const target = this.#at(shard);
-    const batch = target.accumulating ?? target.inFlight.at(-1);
+    const batch = target.accumulating ?? target.inFlight.at(-1) ?? target.reporting;
     assert(batch, 'an ordered publication requires a batch');
     target.backlog.add(bytes);
     this.#orderAfter(batch, { publication, bytes });
@@ -466,17 +473,29 @@ export class ShardAppender<P> {
       this.#repeated(batch, shard, firstOffset);
       return;
     }
-    for (let i = 0; i < batch.publications.length; i++) {
+    this.#report(target, batch, (publication, i) => {
       const offset = (firstOffset + i) as Offset; // a batch has consecutive offsets
       target.end = (offset + 1) as Offset; // advance before the callbacks; see the invariants
       const dispatch = this.#follower?.onStored({ shard, offset }) ?? 'now';
-      this.#handler.onStored(at(batch.publications, i), shard, offset, dispatch);
-      if (batch.orderedAfter.size > 0) this.#release(target, batch, i);
-    }
+      this.#handler.onStored(publication, shard, offset, dispatch);
+    });
     this.#follower?.onAppended(shard, firstOffset, batch.records);
     this.#sendWaiting(target);
     if (target.inFlight.length > 0) this.#searchNow(target);
     else if (this.#onIdle.length > 0) this.#checkIdle();
+  }
+
+  /** Reports each publication of a batch, and releases those that are ordered after it. */
+  #report(target: AppenderShard<P>, batch: Batch<P>, report: (publication: P, index: number) => void): void {
+    target.reporting = batch;
+    try {
+      for (let i = 0; i < batch.publications.length; i++) {
+        report(at(batch.publications, i), i);
+        if (batch.orderedAfter.size > 0) this.#release(target, batch, i);
+      }
+    } finally {
+      target.reporting = undefined;
+    }
   }
 
   #checkIdle(): void {
@@ -490,8 +509,7 @@ export class ShardAppender<P> {
   #repeated(batch: Batch<P>, shard: number, offset: Offset): void {
     assert(batch.producer, 'only a repeated append can have an old offset');
     assert(batch.records.length === 1, 'an idempotent record must be alone in its batch');
-    this.#handler.onRepeated(at(batch.publications, 0), shard, offset);
-    this.#release(this.#at(shard), batch, 0);
+    this.#report(this.#at(shard), batch, (publication) => this.#handler.onRepeated(publication, shard, offset));
     this.#sendWaiting(this.#at(shard));
     this.#searchNow(this.#at(shard));
     this.#checkIdle();
@@ -537,12 +555,12 @@ export class ShardAppender<P> {
       if (before === undefined) batch.ended.resolve();
       else void endOf(before).promise.then(batch.ended.resolve); // wait for earlier batches too
     }
-    const shard = this.#shards.indexOf(target);
-    for (let i = 0; i < batch.publications.length; i++) {
-      this.#handler.onFailed(at(batch.publications, i), error, shard);
-      if (before === undefined) this.#release(target, batch, i);
-      else for (const waiting of batch.orderedAfter.get(i) ?? []) this.#orderAfter(before, waiting);
+    if (before !== undefined) {
+      for (const waiting of [...batch.orderedAfter.values()].flat()) this.#orderAfter(before, waiting);
+      batch.orderedAfter.clear();
     }
+    const shard = this.#shards.indexOf(target);
+    this.#report(target, batch, (publication) => this.#handler.onFailed(publication, error, shard));
   }
 
   #orderAfter(batch: Batch<P>, waiting: OrderedAfter<P>): void {
@@ -556,6 +574,7 @@ export class ShardAppender<P> {
   #release(target: AppenderShard<P>, { orderedAfter }: Batch<P>, behind: number): void {
     const released = orderedAfter.get(behind);
     if (released === undefined) return;
+    // The handler may add to the list. It must end a chain of such publications.
     for (const { publication, bytes } of released) {
       target.backlog.remove(bytes);
       this.#handler.onReleased(publication);
