@@ -17,5 +17,9 @@ describe('a single broker that restarts, under chaos', () => {
       expect(reports.filter(({ faults }) => (faults[restart] ?? 0) > 0).length).toBeGreaterThan(SEEDS / 2);
   });
 
+  it('keeps them while an application calls it from a listener and a delivery hook', async () => {
+    expect(violationsOf(await simulate({ from: 200_001, seeds: 6, seconds: 15 }))).toEqual([]);
+  });
+
   rewindsAreCorrect(simulate);
 });

@@ -8,8 +8,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { SimWorld } from '@robustmq/meta-raft/testing';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { Application } from './application.js';
 import { BrokerNemesis } from './broker-nemesis.js';
-import type { BrokerProgram, Serving } from './broker-program.js';
+import type { BrokerLife, BrokerProgram, Serving } from './broker-program.js';
 import { ClaimOracle } from './claim-oracle.js';
 import { drawClients, JOBS } from './draw-clients.js';
 import { embedded } from './embedded.js';
@@ -93,6 +94,8 @@ const REWINDS_FROM_SEED = 10_000;
 const WORK_QUEUE_FROM_SEED = 100_000;
 const DECLARED_QUEUE_FROM_SEED = 150_000;
 const PARALLEL_QUEUE_FROM_SEED = 160_000;
+/** From this seed on, each broker has an application's callbacks. The last three digits select the other variants. */
+const APPLICATION_FROM_SEED = 200_000;
 /** All clients must be served within this time after the last fault. */
 const HEALING_MS = 60_000;
 /** The mean packet delay during race scenarios, which varies the arrival order. */
@@ -126,7 +129,9 @@ class BrokerSimulation {
   #violation: string | undefined;
 
   constructor(options: BrokerSimulationOptions) {
-    const { seed, serving } = options;
+    const { serving } = options;
+    const hasApplication = options.seed >= APPLICATION_FROM_SEED;
+    const seed = hasApplication ? options.seed % 1000 : options.seed;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
     const batchSessionWrites = isInRange(seed, GATHERING_SEEDS);
     const claims = new ClaimOracle((what) => this.#violate(what));
@@ -138,9 +143,14 @@ class BrokerSimulation {
         violate: (what) => this.#violate(what),
         streamsChange: this.#streams !== undefined,
       });
+      const application = hasApplication ? this.#newApplication(life) : undefined;
+      const onStarted = (broker: RunningBroker): void => {
+        started.push(broker);
+        application?.onStarted(broker);
+      };
       return PROGRAMS[serving]({
         ...life,
-        overrides: { options: {}, deps: {}, onStarted: (broker) => started.push(broker) },
+        overrides: { options: {}, deps: application ? { hooks: application.hooks } : {}, onStarted },
         storage: this.#storage.reclaims ? withLowSpace(life.storage) : life.storage,
         checkpoints,
         batchSessionWrites,
@@ -151,7 +161,7 @@ class BrokerSimulation {
       });
     };
     this.#options = options;
-    this.#prng = createPrng(seed);
+    this.#prng = createPrng(options.seed);
     const setup = this.#prng.fork('setup');
     const world = this.#world;
     this.#network = new SimNetwork(world, this.#prng.fork(`network${options.timing || ''}`));
@@ -219,6 +229,11 @@ class BrokerSimulation {
     };
     const plans = [...drawClients(setup.fork('clients'), serving), ...(this.#rewinder ? [this.#rewinder.plan] : [])];
     this.#clients = this.#workQueue ? [] : plans.map((plan) => this.#client(plan));
+  }
+
+  #newApplication(life: BrokerLife): Application {
+    const isActive = () => this.#phase === 'chaos';
+    return new Application(life, { history: this.#history, nowMs: () => this.#world.nowMs, isActive });
   }
 
   #newWorkQueue(): WorkQueue {
