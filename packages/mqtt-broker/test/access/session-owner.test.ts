@@ -142,6 +142,37 @@ describe('With an authorizer', () => {
     },
   );
 
+  it.each([
+    { qos: 1, keptFilters: [], event: 'idle' },
+    { qos: 1, keptFilters: ['guests/#'], event: 'idle' },
+    { qos: 1, keptFilters: [], event: 'restart' },
+    { qos: 2, keptFilters: [], event: 'kill' },
+  ] as const)('an unacknowledged message is checked after its subscription has ended: %j', async (row) => {
+    const { qos, keptFilters, event } = row;
+    const authorizer = new GuestAuthorizer();
+    await using test = await TestBroker.start({ hooks: { authenticators: [anyName], authorizer } });
+    const client = await test.connect(anonymous);
+    for (const filter of ['meters/#', ...keptFilters]) await client.subscribe(filter, { qos });
+    await test.broker.publish({ ...MESSAGE, qos });
+    await client.receive('publish');
+    await client.unsubscribe('meters/#');
+    await test[event]();
+    expect(await test.open().connect(guest)).toMatchObject(REFUSED);
+    authorizer.isDown = true;
+    await expect(test.connect(backend)).rejects.toThrow('the connection was closed');
+    authorizer.isDown = false;
+    expect(await (await test.connect(backend)).receive('publish')).toMatchObject({ ...MESSAGE, qos });
+  });
+
+  it('a message that a subscription covers needs no verdict of its own', async () => {
+    const authorizer: Authorizer = {
+      mayPublish: () => 'allow',
+      maySubscribe: (_, topicFilter) => (topicFilter === 'meters/#' ? 'allow' : 'deny'),
+    };
+    await using started = await start({}, authorizer);
+    expect(await (await started.test.connect(backend)).receive('publish')).toMatchObject(MESSAGE);
+  });
+
   it('a subscription that is added during the check is checked too', async () => {
     const { maySubscribe, mayPublish } = new GuestAuthorizer();
     let answer = () => {};
@@ -278,6 +309,31 @@ describe('In a cluster', () => {
     cluster.kill(one);
     await expect(cluster.connect(two, { ...owner, username: 'guest' })).rejects.toMatchObject(REFUSED);
     expect((await cluster.connect(await cluster.start(3), owner)).sessionPresent).toBe(true);
+  });
+
+  it('an unacknowledged message without a subscription is checked on a peer, also after a migration', async () => {
+    cluster = new Cluster();
+    const deps = { clock: cluster.clock, timeoutMs: 5000, http: undefined };
+    cluster.permissions = new PolicyPermissions(new Acl([], {}), new GuestAuthorizer(), deps);
+    const [one, two] = [await cluster.start(1), await cluster.start(2)];
+    const client = await cluster.connect(one, { ...owner, username: undefined, acks: 'manual' });
+    client.subscribe('meters/#', { qos: 1 });
+    await cluster.pass(100);
+    client.publish('meters/1', '7', { qos: 1 });
+    await cluster.pass(100);
+    client.unsubscribe('meters/#');
+    await cluster.pass(100);
+    await expect(cluster.connect(two, { ...owner, username: 'guest' })).rejects.toMatchObject(REFUSED);
+    expect(client.state).toBe('open');
+    await cluster.stop(one);
+    await cluster.pass(5000);
+    await expect(cluster.connect(await cluster.start(1), { ...owner, username: 'guest' })).rejects.toMatchObject(
+      REFUSED,
+    );
+    await cluster.pass(100);
+    const heir = await cluster.connect(two, owner);
+    await cluster.pass(100);
+    expect(heir.payloads).toEqual(['7']);
   });
 
   it('an anonymous session that a node of version 0.13 hands over unchecked is returned', async () => {

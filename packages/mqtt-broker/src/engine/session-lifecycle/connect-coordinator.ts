@@ -28,7 +28,7 @@ import type { MetadataWriteTimeout } from './metadata-write-timeout.js';
 import type { SessionFetcher } from './migration/session-fetcher.js';
 import type { SessionFactory } from './session-factory.js';
 import { isOver, type SessionLifecycle } from './session-lifecycle.js';
-import { ownerOf, type SessionOwners } from './session-owner.js';
+import { inheritsVerdicts, ownerOf, type SessionOwners } from './session-owner.js';
 import { SessionPacketHandler, type SessionPacketHandlerDeps } from './session-packet-handler.js';
 import type { SessionRegistry } from './session-registry.js';
 
@@ -156,6 +156,8 @@ export class ConnectCoordinator {
    */
   async #attachLocal(request: AttachRequest, storedSubscriptions?: number): Promise<AttachOutcome> {
     const { registry, lifecycle, recheck, sessionPacketHandlerDeps } = this.#deps;
+    const inherited = this.#inheritedSession(request);
+    if (inherited !== undefined) await inherited.durable?.readResendTopics();
     const adoption = this.#adoptionOf(request);
     if (adoption !== undefined) await this.#checkAdoption(request, adoption);
     if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
@@ -228,6 +230,12 @@ export class ConnectCoordinator {
         ReasonCode.clientIdentifierNotValid,
       );
     if (owners.isForbidden(clientId, ownerOf(registry.get(clientId)), username)) throw takeoverForbidden();
+  }
+
+  #inheritedSession({ connect: { clientId, cleanStart }, port: { username } }: AttachRequest): Session | undefined {
+    const session = this.#deps.registry.get(clientId);
+    const { hasAuthorizer } = this.#deps.owners;
+    return session && inheritsVerdicts(session, { cleanStart, username, hasAuthorizer }) ? session : undefined;
   }
 
   #adoptionOf({ connect: { clientId, cleanStart }, port: { username } }: AttachRequest): Adoption | undefined {

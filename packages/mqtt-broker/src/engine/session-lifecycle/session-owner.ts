@@ -4,7 +4,7 @@
 import type { ClientIdentity, Decision } from '../../access/authorizer.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import { readsAllOf } from '../../access/read-scope.js';
-import type { Adoption, SessionRequest } from '../../cluster/session-takeover.js';
+import type { Adoption, HeldSubscription, SessionRequest } from '../../cluster/session-takeover.js';
 import type { Session } from '../../sessions/state/session.js';
 import { isOver } from './session-lifecycle.js';
 
@@ -44,18 +44,17 @@ export class SessionOwners {
    * its earlier verdicts stand, which were about another identity.
    */
   adoptionOf(session: Session | undefined, request: Omit<SessionRequest, 'clientId'>): Adoption | undefined {
-    const { username, cleanStart, sameUserOnly, hasAuthorizer } = request;
-    if (session === undefined || isOver(session) || session.username || session.subscriptionCount === 0)
-      return undefined;
+    const { username, sameUserOnly } = request;
+    if (session === undefined || isOver(session) || session.username) return undefined;
     const isReserved = sameUserOnly && !!username && !this.#assignedUsers.has(session.clientId);
-    const isResumed = !cleanStart && session.lifetime === 'durable' && session.expirySeconds > 0;
-    const getsOwner = session.username === undefined && username !== undefined;
-    if (!isReserved && !(hasAuthorizer && isResumed && getsOwner)) return undefined;
-    const subscriptions = Array.from(session.subscriptions.values(), ({ target, record }) => {
+    const isInherited = inheritsVerdicts(session, request);
+    if (!isReserved && !isInherited) return undefined;
+    const held = Array.from(session.subscriptions.values(), ({ target, record }) => {
       const { topicFilter, qos, noLocal, retainAsPublished, retainHandling } = record;
       return { filter: target.filter, topicFilter, qos, noLocal, retainAsPublished, retainHandling };
     });
-    return { subscriptions, authorizersOnly: !isReserved };
+    const subscriptions = isInherited ? [...held, ...uncoveredResends(session)] : held;
+    return subscriptions.length === 0 ? undefined : { subscriptions, authorizersOnly: !isReserved };
   }
 
   /** Decides whether a client may receive what these subscriptions give an anonymous client. */
@@ -79,6 +78,22 @@ export class SessionOwners {
     });
     return keepsAll ? 'allow' : 'deny';
   }
+}
+
+/** Returns whether a user would resume a session that an authorizer has approved for an anonymous client only. */
+export function inheritsVerdicts(session: Session, request: Omit<SessionRequest, 'clientId'>): boolean {
+  const { username, cleanStart, hasAuthorizer = false } = request;
+  const getsOwner = session.username === undefined && username !== undefined;
+  const isResumed = !cleanStart && session.lifetime === 'durable' && session.expirySeconds > 0;
+  return hasAuthorizer && getsOwner && isResumed && !isOver(session);
+}
+
+/** A message in flight outlives its subscription [MQTT-3.10.4-3], so its topic is checked like a subscription. */
+function uncoveredResends(session: Session): HeldSubscription[] {
+  const options = { qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+  return [...(session.durable?.resendTopics() ?? [])]
+    .filter((topicName) => [...session.matching(topicName)].length === 0)
+    .map((topicName) => ({ filter: topicName, topicFilter: topicName, ...options }));
 }
 
 /** An ended session reserves nothing, even if its record could not be deleted yet. */

@@ -18,7 +18,7 @@ interface Handshake {
   readonly qos: 1 | 2;
   /** Undefined if a resend reads it from the log. */
   message: OutgoingMessage | undefined;
-  /** Undefined for an entry restored after a restart, until it is resent. */
+  /** Undefined for an entry restored after a restart, until its message is read. */
   topicName?: string;
   /** The retained QoS 0 message of its topic that followed it. It also follows a resend, which is the older value. */
   followedBy?: { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant };

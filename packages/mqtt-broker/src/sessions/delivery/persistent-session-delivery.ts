@@ -1065,6 +1065,21 @@ export class PersistentSessionDelivery
     );
   }
 
+  /** Returns the topics that the next connection is sent again. Those of restored messages need readResendTopics(). */
+  resendTopics(): Set<string> {
+    const resent = this.#unreceived().filter(({ kind, qos }) => kind !== 'group' || qos === 2);
+    return new Set(resent.flatMap(({ topicName }) => topicName ?? []));
+  }
+
+  /** Reads the topics of the restored messages, of which only the position is saved. Rejects if a read fails. */
+  async readResendTopics(): Promise<void> {
+    for (const entry of this.#unreceived()) {
+      if (entry.topicName !== undefined || entry.at === undefined) continue;
+      const read = await this.#deps.reader.readAt(entry.at, this.consumer);
+      if (read !== undefined && read !== 'deleted') this.#flight?.inflight.setTopicName(entry, read.topicName);
+    }
+  }
+
   #unreceived(): Inflight[] {
     return [...(this.#flight?.inflight.values() ?? [])].filter(isUnreceived);
   }
