@@ -438,6 +438,13 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     [`ALTER TABLE readings ADD CHECK (device = 'hall')`, 'violates check constraint'],
     ['ALTER TABLE readings ADD owner text NOT NULL', 'violates not-null constraint'],
     [inTrigger('PERFORM NEW.kelvin'), 'has no field "kelvin"'],
+    [inTrigger('PERFORM 1 / (length(NEW.device) * 0)'), 'division by zero'],
+    [trigger('NULL').replace('RETURN NEW;', ''), 'without RETURN'],
+    [
+      `CREATE OR REPLACE FUNCTION archive(name text) RETURNS void LANGUAGE plpgsql AS 'BEGIN INSERT INTO nowhere VALUES (name); END';
+        ${inTrigger('PERFORM archive(NEW.device)')}`,
+      'relation "nowhere" does not exist',
+    ],
   ])('keeps the text of an error that names only the schema: %#', async (setup, text) => {
     const reason = await reasonAfter(setup);
     expect(reason).toEqual({ why: expect.stringContaining(text) });

@@ -61,12 +61,14 @@ const QUOTES_NO_VALUE: ReadonlySet<string | undefined> = new Set([
   'check_exclusion_or_unique_constraint',
   'domain_check_input',
   'plpgsql_exec_get_datum_type_info',
+  'plpgsql_exec_trigger',
   'ri_ReportViolation',
   'varchar_input',
 ]);
 /** The default SQLSTATE class, which extensions such as PostGIS also use for invalid values. */
 const INTERNAL_ERRORS = /^XX/;
 const DATA_ERRORS = /^22/;
+const DIVISION_BY_ZERO = '22012';
 
 const isLarge = ({ json }: Row): boolean => Buffer.byteLength(json) > SMALL_TRANSFER_BYTES;
 
@@ -78,7 +80,7 @@ export class RowInserter {
   readonly #client: Client;
   readonly #table: string;
   readonly #timing: Timing;
-  #triggers: readonly { readonly name: string; readonly routine: string; readonly body: string }[] | undefined;
+  #triggers: readonly { readonly name: string; readonly routine: string }[] | undefined;
 
   constructor(client: Client, table: string, timing: Timing) {
     this.#client = client;
@@ -129,13 +131,13 @@ export class RowInserter {
   async #describe(error: DatabaseError): Promise<Reason> {
     const { where = '', code = '', internalQuery } = error;
     const text = errorMessage(error);
-    const isSafe = QUOTES_NO_VALUE.has(error.routine);
+    const isSafe = QUOTES_NO_VALUE.has(error.routine) || (code === DIVISION_BY_ZERO && error.routine !== RAISE);
     const explanation = DATA_ERRORS.test(code) ? 'a value of the row is invalid' : 'the database rejects the row';
     if (!where.includes('()'))
       return isSafe ? { why: text } : { why: `${explanation} (SQLSTATE ${code})`, unredacted: text };
     this.#triggers ??= (
       await this.#client.query(
-        `SELECT DISTINCT tgname AS name, proname AS routine, prosrc AS body
+        `SELECT DISTINCT tgname AS name, proname AS routine
           FROM pg_trigger JOIN pg_proc ON pg_proc.oid = tgfoid
           WHERE tgrelid = to_regclass($1) OR tgrelid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1))`,
         [this.#table],
@@ -149,11 +151,18 @@ export class RowInserter {
         unredacted: `${text} (${where.split('\n').at(-1)}, SQLSTATE ${code})`, // the context may quote a value too
       };
     const source = `(trigger ${triggers.map(({ name }) => name).join(' or ')}, SQLSTATE ${code})`;
-    // `internalQuery` is a statement that is invalid, for example for a missing table. One that the trigger contains
-    // literally was not built from the row.
-    const isInTriggerText = internalQuery !== undefined && triggers.some(({ body }) => body.includes(internalQuery));
-    if (isSafe || isInTriggerText) return { why: `${text} ${source}` };
+    if (isSafe || (await this.#isInFunctionText(internalQuery))) return { why: `${text} ${source}` };
     return { why: `${explanation} ${source}`, unredacted: `${text} ${source}` };
+  }
+
+  /**
+   * Takes a statement that is invalid, for example for a missing table. One that a function contains literally was not
+   * built from the row.
+   */
+  async #isInFunctionText(statement: string | undefined): Promise<boolean> {
+    if (statement === undefined) return false;
+    const { rows } = await this.#client.query('SELECT FROM pg_proc WHERE strpos(prosrc, $1) > 0 LIMIT 1', [statement]);
+    return rows.length > 0;
   }
 }
 
