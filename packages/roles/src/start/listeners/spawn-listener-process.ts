@@ -9,6 +9,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 
 /** A listener process stores no messages, so a larger young generation would only waste memory. */
 const NODE_OPTIONS = ['--max-semi-space-size=4', '--v8-pool-size=1'];
+/** Until the program has set its handlers, SIGUSR1 would open the inspector. Node.js has this option since 22.14. */
+const NO_INSPECTOR = ['--disable-sigusr1'].filter((option) => process.allowedNodeEnvironmentFlags.has(option));
 /** The file descriptor of the IPC channel in the listener process. */
 const IPC_FD = 3;
 /** The maximum number of stderr characters logged when a process fails. */
@@ -27,7 +29,7 @@ export function startProcess(): StartedProcess {
 function spawnProcess(): StartedProcess {
   const program = fileURLToPath(new URL('./listener-process.mjs', import.meta.url));
   const child = spawn(process.execPath, [program], {
-    env: withNodeOptions(NODE_OPTIONS),
+    env: withNodeOptions([...NODE_OPTIONS, ...NO_INSPECTOR]),
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
   });
   const stream = pipeTo(child);
