@@ -232,7 +232,8 @@ it.each(Array.from({ length: count }, (_, n) => first + n))(
       );
       expect(overtakenByWills(clean.received, 'publisher3')).toEqual([]); // the others resend on later connections
     }
-    for (const { received } of [...bystanders, ...keepers, { received: app.listened }])
+    // A restart ends the clean session and the listener, so their successors may get a resent message again.
+    for (const { received } of [persistent, ...keepers, ...(wasClosed ? [] : [clean, { received: app.listened }])])
       expect(faultsOf(received)).toEqual([]);
 
     app.isActive = true; // callbacks also act during the shutdown

@@ -19,3 +19,18 @@ it('A message that is too large for a batch in only one protocol version reaches
   expect(payloads).toEqual(versions.map(() => ['large', 'small']));
   expect(broker.broker.stats.messagesDelivered).toBe(2 * versions.length);
 });
+
+it('A large fan-out does not overtake the QoS 0 messages that wait behind a QoS 2 message', async () => {
+  await using broker = await TestBroker.start();
+  for (let n = 0; n < 10; n++) await (await broker.connect()).subscribe('wide');
+  const device = await broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
+  await device.subscribe(['wide', 'narrow'], { qos: 2 });
+  const publish = (topicName: string, payload: string, qos: 0 | 2 = 0) =>
+    broker.broker.publish({ topicName, payload, qos });
+  await publish('narrow', 'QoS 2', 2);
+  const large = 'too large for a batch'.padEnd(5000, '.');
+  for (const payload of ['1', large, '3']) void publish('wide', payload);
+  await broker.idle();
+  const received = device.take().map((packet) => packet.type === 'publish' && `${packet.payload}`);
+  expect(received).toEqual(['QoS 2', '1', large, '3']);
+});

@@ -574,6 +574,7 @@ export class PersistentSessionDelivery
     assert(link, 'a handshake requires a connection');
     if (this.#inflight.enqueue(entry, frame) === 'later') {
       link.port.writeBuffer.expect(frame);
+      link.port.writeBuffer.leaveShared();
       link.port.lineUp ??= (next) => {
         for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
       };
