@@ -1,4 +1,4 @@
-// More clients leave a node than the metadata service can record in time.
+// More clients leave a node than the metadata service can record in time, or clients move while a disk is stalled.
 //
 // Invariants:
 //   - Sessions keep arriving on the other nodes until all have moved.
@@ -10,7 +10,7 @@ import { at } from '@robustmq/stdx/at';
 import type { ToldClient } from '../../brokers/told-client.js';
 import type { Release } from '../../simulator.mjs';
 import type { ClusterNode } from '../cluster-node.js';
-import { form } from '../healing.js';
+import { form, heal } from '../healing.js';
 import { type LoweredBound, withLoweredBounds } from './lowered-bounds.js';
 import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
 
@@ -36,6 +36,9 @@ const SHUTDOWN_PROGRESS_MS = 30_000;
 /** The broker ends each attempt sooner. An attempt that a device gave up could be admitted later, and take its session. */
 const CONNACK_MS_MAX = 120_000;
 const DAY_SECONDS = 86_400;
+const STALLED_DEVICES = 24;
+/** Long enough for the stall to be detected, and for another node to become the writer. */
+const STALL_MS = 12_000;
 
 interface Device {
   readonly clientId: string;
@@ -59,6 +62,7 @@ export const MOVING_FLEET: Readonly<Record<string, Scenario>> = {
     for (const { client } of devices) client.leave(); // a load balancer resets the connections
   }),
   'fleet-loses-its-node': moving(async (node) => void node.hold('SIGTERM'), SHUTDOWN_PROGRESS_MS),
+  'fleet-moves-during-a-stall': moveDuringStalls,
 };
 
 async function moveFleet(stage: Stage, release: Release, leave: Leave, progressMs: number): Promise<void> {
@@ -114,6 +118,65 @@ async function moveFleet(stage: Stage, release: Release, leave: Leave, progressM
   await run.expect('the last state of each device is online', () => devices.every(isOnline), WAIT_MS_MAX);
   const hasWill = (device: Device) => statesOf(device)[0] === `${device.clientId} is offline`;
   await run.expect('each will precedes the next message', () => devices.every(hasWill));
+}
+
+/** Stalls each disk in turn, so that the writers of all shards are among them, and then all disks at once. */
+async function moveDuringStalls(stage: Stage): Promise<void> {
+  const { run, prng } = stage;
+  const parts = stage.install();
+  const { cluster, traffic } = parts;
+  await form(cluster);
+  for (const stalled of [...cluster.nodes.map((node) => [node]), cluster.nodes]) {
+    const round = stalled.map(({ name }) => name).join(' and ');
+    const other = prng.pick(cluster.nodes);
+    const filter = `state/${round}/#`;
+    const backend = await stage.connect(parts, other, `backend of ${round}`, DAY_SECONDS);
+    await backend.subscribe(filter, 1);
+    const prepare = async (number: number): Promise<() => Promise<string>> => {
+      const clientId = `${round}/device ${number}`;
+      const topic = `state/${clientId}`;
+      const offline = { topic, payload: `${clientId} is offline` };
+      const hasWill = number % 4 < 2;
+      const isPersistent = number % 2 === 0;
+      const session = { clientId, expirySeconds: isPersistent ? DAY_SECONDS : 0, resumes: isPersistent };
+      const home = prng.pick(cluster.nodes);
+      const first = await traffic.connect(home, hasWill ? { ...session, will: offline } : session);
+      assert(first !== undefined, 'a healthy node accepts a client');
+      return async () => {
+        await run.pause(prng.between(0, 500));
+        if (!hasWill) void first.publish({ ...offline, qos: 1, retain: true });
+        await run.pause(50);
+        first.leave();
+        const next = prng.pick(cluster.othersThan(home));
+        for (const endMs = run.nowMs + WAIT_MS_MAX; run.nowMs < endMs; run.count('failed attempts')) {
+          await run.pause(prng.between(50, 500));
+          const client = await traffic.connect(next, session, CONNACK_MS_MAX);
+          const reason = await client?.publish({ topic, payload: `${clientId} is online`, qos: 1, retain: true });
+          if (reason === 0) return clientId;
+        }
+        throw new Error(`${next.name} does not serve ${clientId}`);
+      };
+    };
+    const moves = await Promise.all(Array.from({ length: STALLED_DEVICES }, (_, number) => prepare(number)));
+
+    run.tell(round, 'cannot write to disk');
+    for (const { machine } of stalled) machine.disk.isHung = true;
+    const endStall = async (): Promise<void> => {
+      await run.pause(STALL_MS);
+      for (const { machine } of stalled) machine.disk.isHung = false;
+    };
+    const [clientIds] = await Promise.all([Promise.all(moves.map((move) => move())), endStall()]);
+    await heal(cluster);
+
+    const reader = await stage.connect(parts, other, `reader of ${round}`);
+    await reader.subscribe(filter, 1);
+    const areOnline = ({ got }: ToldClient): boolean =>
+      clientIds.every((id) => got.findLast((payload) => payload.startsWith(`${id} is `)) === `${id} is online`);
+    await run.expect('each device is retained as online', () => areOnline(reader), WAIT_MS_MAX);
+    await run.expect('the last state of each device is online', () => areOnline(backend), WAIT_MS_MAX);
+    const hasOffline = (id: string): boolean => backend.got.includes(`${id} is offline`);
+    await run.expect('each will and last message arrives', () => clientIds.every(hasOffline));
+  }
 }
 
 function connect({ traffic }: Parts, node: ClusterNode, clientId: string): Promise<ToldClient | undefined> {
