@@ -254,12 +254,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${MIGRATION}/session-sender.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
-      ['await pendingWrites.settled(clientId);', ''],
-      [
-        'await this.#deps.pendingWrites.settled(session.clientId);',
-        '',
-        `${BROKER}/engine/session-lifecycle/session-lifecycle.ts`,
-      ],
+      ['if (await pendingWrites.admitsMove(clientId, askedAtMs))', 'if (askedAtMs >= 0)'],
     ],
   },
   {

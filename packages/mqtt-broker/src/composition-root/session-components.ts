@@ -59,7 +59,7 @@ export function createSessionComponents(
   const { delayedStore, shards, sessionStore, lowWatermarks, dispatched, reader, cursors, registry, index } = deps;
   const { stats, queueBudget, offlineIndex, inboxes, shareDispatcher, changedSubscriptions, dispatcher, replays } =
     deps;
-  const { pendingRetained, retainedReader, retainedOnSubscribe, publishPath, presence, writesSettled } = deps;
+  const { pendingRetained, retainedReader, retainedOnSubscribe, publishPath, presence } = deps;
   const { hasAbandonedAppend, logSize, checkpoints, groupCoordinator, retention, deletions, queues } = deps;
   const { tenant } = options;
 
@@ -162,7 +162,6 @@ export function createSessionComponents(
     cursors,
     recordCleanup,
     pendingWrites,
-    writesSettled,
   });
   // Withdraws the subscriptions whose permission was revoked.
   const recheck = new SubscriptionRecheck({

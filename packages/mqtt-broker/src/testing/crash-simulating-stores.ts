@@ -40,6 +40,8 @@ export class KillableStorage extends ShardStorage {
 
   /** Appends wait for this promise before they start. */
   appendsWaitFor: Promise<void> | undefined;
+  /** Limits `appendsWaitFor` to the shards whose name contains this. */
+  appendsHeldOf = '';
 
   /** Appends to message shards are stored immediately, but their responses wait for this promise. */
   answersWaitFor: Promise<void> | undefined;
@@ -79,7 +81,7 @@ export class KillableStorage extends ShardStorage {
     const { failAppends } = this;
     if (failAppends !== undefined) throw new StorageError(failAppends, 'failure injected by a test');
     return await this.#pass(async () => {
-      if (this.appendsWaitFor !== undefined) await this.appendsWaitFor;
+      if (this.appendsWaitFor !== undefined && shard.includes(this.appendsHeldOf)) await this.appendsWaitFor;
       const appended = this.#inner.append(shard, records, options);
       appended.catch(() => {}); // the caller receives the error one iteration later
       await turn();

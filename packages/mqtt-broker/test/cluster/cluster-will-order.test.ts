@@ -1,9 +1,10 @@
-// A will never follows what its client publishes after reconnecting.
+// A will or a last message never follows what its client publishes after reconnecting.
 
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { StorageError } from '@robustmq/storage-adapter';
 import { type Cluster, type Life, threeBrokers } from '../support/cluster-fixture.js';
 import { durable, will } from '../support/engine-fixture.js';
-import type { ScriptedClient } from '../support/scripted-client.js';
+import { ScriptedClient } from '../support/scripted-client.js';
 
 let cluster: Cluster;
 let a: Life;
@@ -87,4 +88,131 @@ it('A QoS 0 message does not overtake the will while that is being stored', asyn
   (await cluster.connect(a, { clientId: 'device' })).publish('wills', 'online', { qos: 0 });
   await pass(2);
   expect(live.payloads).toEqual(['offline', 'online']);
+});
+
+describe.each([
+  ['clean', { clientId: 'device' }],
+  ['persistent', durable('device')],
+])('While the storage of its old broker is stalled, a %s session', (_, device) => {
+  const withWill = { ...device, will: { ...will('offline'), retain: true } };
+  const overtakings = () => cluster.logged.filter((line) => line.includes('before its last messages are stored'));
+  const stall = (ms: number, shards = '/retained') => {
+    a.storage.appendsHeldOf = shards;
+    a.storage.appendsWaitFor = new Promise((resolve) => cluster.clock.setTimer(ms, () => resolve()));
+  };
+  const dropDuringStall = async (ms: number) => {
+    const first = await cluster.connect(a, withWill);
+    stall(ms);
+    await cluster.during(first.drop());
+  };
+  const tryToMove = (): Promise<ScriptedClient | undefined> =>
+    cluster.connect(b, device).catch((error: unknown) => {
+      expect(error).toMatchObject({ code: 'SESSION_ELSEWHERE' });
+      return undefined;
+    });
+  const move = async (): Promise<ScriptedClient> => (await tryToMove()) ?? (await move());
+  const expectToMoveLast = async () => {
+    expect(await tryToMove()).toBeUndefined();
+    (await move()).publish('wills', 'online', { qos: 1, retain: true });
+    await pass(15);
+    expect(await retained()).toEqual(['online']);
+    expect(overtakings()).toEqual([]);
+  };
+
+  it('does not overtake its will', async () => {
+    await dropDuringStall(12_000);
+    await expectToMoveLast();
+    expect(watcher.payloads).toEqual(['offline', 'online']);
+  });
+
+  it.each([0, 1] as const)('does not overtake its retained message at QoS %i', async (qos) => {
+    const first = await cluster.connect(a, device);
+    stall(12_000);
+    first.publish('wills', 'older', { qos, retain: true });
+    await expectToMoveLast();
+  });
+
+  it('does not overtake its queued message', async () => {
+    const first = await cluster.connect(a, device);
+    stall(12_000, '/message');
+    first.publish('wills', 'older', { qos: 1 });
+    await expectToMoveLast();
+    expect(watcher.payloads).toEqual(['older', 'online']);
+  });
+
+  it('is not held back by the writes of other clients', async () => {
+    const first = await cluster.connect(a, device);
+    stall(20_000);
+    (await cluster.connect(a, { clientId: 'other' })).publish('other', 'stalled', { qos: 1, retain: true });
+    a.storage.answersWaitFor = new Promise((resolve) => cluster.clock.setTimer(900, () => resolve()));
+    first.publish('wills', 'own', { qos: 1 });
+    const startMs = cluster.clock.now();
+    expect(await tryToMove()).toBeDefined();
+    expect(cluster.clock.now() - startMs).toBeLessThan(2_000);
+    await pass(20);
+    expect(watcher.payloads).toEqual(['own']);
+  });
+
+  it.each(['recovers', 'crashes'])('that is refused and never returns has its will if the broker %s', async (end) => {
+    await dropDuringStall(end === 'crashes' ? 600_000 : 12_000);
+    expect(await tryToMove()).toBeUndefined();
+    if (end === 'crashes') cluster.kill(a);
+    await pass(30);
+    expect(await retained()).toEqual(['offline']);
+  });
+
+  it('can return to that broker within five seconds, however many requests wait', async () => {
+    await dropDuringStall(30_000);
+    const attempts: Promise<unknown>[] = [];
+    for (const { engine } of [b, c]) {
+      attempts.push(new ScriptedClient(cluster.clock, device).connect(engine).catch(() => {}));
+      await cluster.pass(100);
+    }
+    const startMs = cluster.clock.now();
+    await cluster.connect(a, device);
+    expect(cluster.clock.now() - startMs).toBeLessThan(5_500);
+    await cluster.during(Promise.all(attempts));
+    await pass(30);
+  });
+
+  it.each(['hangs', 'is retried'])('is admitted 60 s after its first refusal if its will %s', async (how) => {
+    const first = await cluster.connect(a, withWill);
+    if (how === 'hangs') stall(80_000);
+    else {
+      const failsLate = () =>
+        new Promise<never>((_, reject) =>
+          cluster.clock.setTimer(8_000, () => reject(new StorageError('DISK_FULL', 'failure injected by a test'))),
+        );
+      const append = a.storage.append.bind(a.storage);
+      jest
+        .spyOn(a.storage, 'append')
+        .mockImplementation((shard, ...rest) => (shard.includes('/retained') ? failsLate() : append(shard, ...rest)));
+    }
+    await cluster.during(first.drop());
+    expect(await tryToMove()).toBeUndefined();
+    await pass(45);
+    expect(overtakings()).toEqual([]);
+    await pass(15);
+    expect(await tryToMove()).toBeDefined();
+    expect(overtakings()).toHaveLength(1);
+    jest.restoreAllMocks();
+    await pass(30);
+  });
+
+  it('is admitted 60 s after its first refusal although it has returned to that broker meanwhile', async () => {
+    await dropDuringStall(80_000);
+    expect(await tryToMove()).toBeUndefined();
+    await cluster.connect(a, withWill);
+    await pass(60);
+    expect(await tryToMove()).toBeDefined();
+    await pass(30);
+  });
+
+  it('is refused again in a later stall', async () => {
+    await dropDuringStall(58_000);
+    expect(await tryToMove()).toBeUndefined();
+    await pass(62);
+    await dropDuringStall(12_000);
+    await expectToMoveLast();
+  });
 });

@@ -505,12 +505,18 @@ describe('An expired session', () => {
 });
 
 describe('A handover', () => {
+  const mayMove = async () => true;
   const handOver = (session: Session, is: TransferOutcome['is']) =>
     registry.withLock('c', () =>
-      lifecycle.handOver(session, PEER, async () => {
-        if (is !== 'unsent') Object.assign(session.delivery, { cursorState: 'suspended' });
-        return { is };
-      }),
+      lifecycle.handOver(
+        session,
+        PEER,
+        async () => {
+          if (is !== 'unsent') Object.assign(session.delivery, { cursorState: 'suspended' });
+          return { is };
+        },
+        mayMove,
+      ),
     );
 
   it.each([
@@ -548,7 +554,7 @@ describe('A handover', () => {
     async (outcome) => {
       const session = await offline();
       stored = { record: { ...session.record(), holder: { broker: PEER, since: session.epoch } }, revision: 9 };
-      await registry.withLock('c', () => lifecycle.handOver(session, PEER, async () => outcome));
+      await registry.withLock('c', () => lifecycle.handOver(session, PEER, async () => outcome, mayMove));
       expect([session.phase, stored?.revision]).toEqual(['ended', 9]);
     },
   );

@@ -272,6 +272,16 @@ export class SessionLifecycle {
    * connection is admitted (MQTT5 §3.1.3.2.2), and becomes due otherwise. Errors: as for discard().
    */
   async takeOver(session: Session, owner: NewOwner): Promise<Session | undefined> {
+    if (await this.vacate(session, owner)) return session;
+    await this.#discardFor(session, owner);
+    return undefined;
+  }
+
+  /**
+   * The first step of takeOver(): closes the old connection, and writes no record. Returns whether `owner` can resume
+   * the session.
+   */
+  async vacate(session: Session, owner: NewOwner): Promise<boolean> {
     const { takeover } = this.#deps;
     const next = resumeOrDiscard(session, owner, this.#wills, this.#refusals);
     const { link } = session;
@@ -289,11 +299,14 @@ export class SessionLifecycle {
       link.port.disconnect(ReasonCode.sessionTakenOver, 'client');
       await left; // no write: the new connection or the session's end writes next
     }
-    if (session.phase === 'ended') return undefined;
-    if (next === 'resume' && !isOver(session)) return session;
+    return session.phase !== 'ended' && next === 'resume' && !isOver(session);
+  }
+
+  /** The second step of takeOver(), for a session that `owner` cannot resume. Errors: as for discard(). */
+  async #discardFor(session: Session, owner: NewOwner): Promise<void> {
+    if (session.phase === 'ended') return;
     const isOwner = session.username === undefined || session.username === owner.username;
     await this.discard(session, isOwner ? 'cleanStart' : 'takeover'); // [MQTT-3.1.2-4]
-    return undefined;
   }
 
   /**
@@ -521,15 +534,35 @@ export class SessionLifecycle {
     });
   }
 
-  /** Hands a session to the broker with the epoch `requester`. `transfer` sends it, and must not reject. */
-  async handOver(session: Session, requester: number, transfer: () => Promise<TransferOutcome>): Promise<void> {
+  /**
+   * Ends a vacated session that its client replaces on a peer. Returns false if `mayMove` refuses the client. The session
+   * then remains, because only its record lets the will survive a crash. Errors: as for discard().
+   */
+  async discardForPeer(session: Session, owner: NewOwner, mayMove: () => Promise<boolean>): Promise<boolean> {
+    if (session.phase !== 'ended') await this.#wills.publish(session, () => this.#onWillDone(session));
+    const isAdmitted = await mayMove();
+    await (isAdmitted ? this.#discardFor(session, owner) : this.#writeRecord(session));
+    return isAdmitted;
+  }
+
+  /**
+   * Hands a session to the broker with the epoch `requester`, unless `mayMove` refuses its client. `transfer` sends it.
+   * Neither may reject.
+   */
+  async handOver(
+    session: Session,
+    requester: number,
+    transfer: () => Promise<TransferOutcome>,
+    mayMove: () => Promise<boolean>,
+  ): Promise<void> {
     const from = session.phase;
     this.#move(session, 'handOver'); // cancels a delayed will, because the client has reconnected [MQTT-3.1.3-9]
-    this.#wills.expedite(session.clientId);
-    await this.#deps.pendingWrites.settled(session.clientId); // preserves the client's publish order
-    this.#wills.persistDue(session);
-    this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
-    const outcome = await transfer();
+    let outcome: TransferOutcome = { is: 'unsent' };
+    if (await mayMove()) {
+      this.#wills.persistDue(session);
+      this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
+      outcome = await transfer();
+    }
     switch (outcome.is) {
       case 'taken':
         return this.release(session, 'filtersReceived');

@@ -34,8 +34,6 @@ interface SessionRoutingDeps {
   readonly cursors: CursorCommitter;
   readonly recordCleanup: StaleRecordCleanup;
   readonly pendingWrites: PendingWrites;
-  /** Resolves when all current publishes and retained writes have been stored or have failed. */
-  readonly writesSettled: () => Promise<unknown>;
 }
 
 export class SessionRouting {
@@ -93,8 +91,8 @@ export class SessionRouting {
   }
 
   #recordUnanswered(link: LinkToClient): void {
-    if (!link.acks.isClear || link.acks.retainingQoS0 > 0)
-      this.#deps.pendingWrites.add(link.session.clientId, this.#deps.writesSettled());
+    const stored = link.acks.writesSettled();
+    if (stored !== undefined) this.#deps.pendingWrites.add(link.session.clientId, stored);
   }
 
   /**

@@ -209,6 +209,7 @@ export class DelayedPublisher {
     const key = store.nextKey;
     const isStored = this.#store(message, delaySeconds, origin);
     if (charge !== undefined) isStored.catch((error: unknown) => charge.refund('all', error));
+    link.acks.countWrite(isStored);
     store.backlog.holdIfFull(link);
     if (qos === 0) {
       isStored.catch((error: unknown) => this.#logStoreFailure(message, error));

@@ -39,6 +39,7 @@ export class DuplicateQos2Publish {
   receive(link: LinkToClient, packet: PublishPacket, known: IncomingPacket): void {
     assert(packet.qos === 2, 'only a QoS 2 packet can be a retransmission');
     const retainedWrite = this.#retainAgain(link, packet);
+    if (retainedWrite !== undefined) link.acks.countWrite(retainedWrite);
     if (known.kind === 'storing') {
       if (retainedWrite !== undefined && known.ack instanceof PendingPublish)
         this.#deps.publishPath.ackWaits.waitFor(known.ack, retainedWrite);
@@ -55,7 +56,9 @@ export class DuplicateQos2Publish {
     }
     const ack: PendingAck = { packetId: packet.packetId, qos: 2, answer: undefined, acks: link.acks };
     link.acks.push(ack);
-    Promise.all(steps).then(
+    const finished = Promise.all(steps);
+    link.acks.countWrite(finished);
+    finished.then(
       (done) => {
         const now = link.session.incoming.get(packet.packetId);
         const peersReached = done.includes('some') ? 'some' : 'all';

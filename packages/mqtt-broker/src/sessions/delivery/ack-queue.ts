@@ -30,6 +30,9 @@ export class AckQueue implements OrderedAcks {
   waitingQoS0 = 0;
   /** Number of QoS 0 messages whose write to the retained shard is pending. They delay no other message. */
   retainingQoS0 = 0;
+  /** Number of waits for storage that the messages of this connection have open, at any QoS. */
+  #writes = 0;
+  declare private onWritesSettled?: ((failure: unknown) => void) | undefined;
   /** The wall-clock time at which a message of this connection was last appended. */
   lastAppendMs = 0;
   /**
@@ -69,6 +72,37 @@ export class AckQueue implements OrderedAcks {
     this.retainingQoS0++;
     const onSettled = () => this.retainingQoS0--;
     written.then(onSettled, onSettled);
+    this.countWrite(written);
+  }
+
+  /** Records that a message of this connection waits for storage, until endWrite(). */
+  beginWrite(): void {
+    this.#writes++;
+  }
+
+  endWrite(failure?: unknown): void {
+    assert(this.#writes > 0, 'each write must end only once');
+    if (--this.#writes === 0) this.onWritesSettled?.(failure);
+  }
+
+  countWrite(written: Promise<unknown>): void {
+    this.beginWrite();
+    written.then(
+      () => this.endWrite(),
+      (error: unknown) => this.endWrite(error),
+    );
+  }
+
+  /**
+   * Settles as the last pending write of this connection does. Returns undefined if there is none. Call it once, when the
+   * connection has closed.
+   */
+  writesSettled(): Promise<void> | undefined {
+    if (this.#writes === 0) return undefined;
+    assert(this.onWritesSettled === undefined, 'the writes of a connection must be awaited only once');
+    return new Promise((resolve, reject) => {
+      this.onWritesSettled = (failure) => (failure === undefined ? resolve() : reject(failure));
+    });
   }
 
   /**

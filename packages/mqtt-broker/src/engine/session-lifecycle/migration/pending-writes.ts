@@ -1,13 +1,27 @@
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 
-/**
- * Longer than the failover of a shard's writer. The wait is limited because storage may be unreachable from this broker
- * only, and that must not lock a client out.
- */
+/** How long one CONNECT waits for pending writes. */
 export const PENDING_WRITES_MS_MAX = 5_000;
+/**
+ * How long after its first refusal a client may be refused again. Storage may be unreachable from this broker only, and
+ * that must not lock a client out. The manual promises 60 s, which leaves a second for the last refusal to arrive.
+ */
+const REFUSING_MS_MAX = 59_000;
+/** How long a first refusal is remembered after a failed write. Outlasts the pause before a will or a client retries. */
+const REMEMBERED_MS = 60_000;
+
+interface ClientWrites {
+  /** Resolves when all writes of the client have succeeded or failed. Undefined while none is pending. */
+  all: Promise<void> | undefined;
+  /** Whether a write has failed since none was pending. */
+  hasFailed: boolean;
+  /** The time of the first refusal, on the monotonic clock. */
+  refusedAtMs?: number;
+  forgetting?: Timer;
+}
 
 /**
  * Tracks the pending writes of disconnected clients, including wills. Messages that such a client publishes on another
@@ -15,35 +29,66 @@ export const PENDING_WRITES_MS_MAX = 5_000;
  */
 export class PendingWrites {
   readonly #clock: Clock;
-  readonly #failures: RateLimitedLog;
-  /** By client id. `all` resolves when all writes of the client have succeeded or failed permanently. */
-  readonly #pending = new Map<string, { readonly all: Promise<void>; readonly sinceMs: number }>();
+  readonly #overtaken: RateLimitedLog;
+  readonly #clients = new Map<string, ClientWrites>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
-    this.#failures = new RateLimitedLog(clock, logger, { level: 'warn' });
+    this.#overtaken = new RateLimitedLog(clock, logger, { level: 'warn' });
   }
 
   add(clientId: string, stored: Promise<unknown>): void {
-    const before = this.#pending.get(clientId);
-    const all = Promise.allSettled([before?.all, stored]).then(() => {
-      if (this.#pending.get(clientId)?.all === all) this.#pending.delete(clientId);
+    const writes = this.#clients.get(clientId) ?? { all: undefined, hasFailed: false };
+    this.#clients.set(clientId, writes);
+    writes.forgetting?.cancel();
+    if (writes.all === undefined) writes.hasFailed = false;
+    const all = Promise.allSettled([writes.all, stored]).then(([, { status }]) => {
+      writes.hasFailed ||= status === 'rejected';
+      if (writes.all === all) this.#onSettled(clientId, writes);
     });
-    this.#pending.set(clientId, { all, sinceMs: before?.sinceMs ?? this.#clock.now() });
+    writes.all = all;
+  }
+
+  /** A failed write is tried again, and that must not extend the refusals. */
+  #onSettled(clientId: string, writes: ClientWrites): void {
+    writes.all = undefined;
+    if (writes.hasFailed && writes.refusedAtMs !== undefined)
+      writes.forgetting = this.#clock.setTimer(REMEMBERED_MS, () => this.#clients.delete(clientId));
+    else this.#clients.delete(clientId);
+  }
+
+  /** Resolves when the client has no pending writes, or at `untilMs` on the monotonic clock. */
+  async settled(clientId: string, untilMs = this.#clock.now() + PENDING_WRITES_MS_MAX): Promise<void> {
+    for (let all = this.#clients.get(clientId)?.all; all !== undefined; all = this.#clients.get(clientId)?.all)
+      if ((await waitAtMost(this.#clock, Math.max(0, untilMs - this.#clock.now()), all)) === 'late') return;
   }
 
   /**
-   * Resolves when the client has no pending writes, or on timeout. All reconnects during a storage outage share one
-   * deadline.
+   * Waits for the client's writes, and decides whether it may connect to another broker. The wait counts from
+   * `askedAtMs`, so that the waits of requests that queue for the client lock do not add up.
    */
-  async settled(clientId: string): Promise<void> {
-    const left = this.#pending.get(clientId);
-    if (left === undefined) return;
-    const restMs = left.sinceMs + PENDING_WRITES_MS_MAX - this.#clock.now();
-    if (restMs > 0 && (await waitAtMost(this.#clock, restMs, left.all)) === 'done') return;
-    this.#failures.log(
-      { clientId, waitedMs: PENDING_WRITES_MS_MAX },
-      'a client moves to another node before its last messages are stored: they may be ordered after its next ones',
+  async admitsMove(clientId: string, askedAtMs: number): Promise<boolean> {
+    const refusingUntilMs = (this.#clients.get(clientId)?.refusedAtMs ?? Number.POSITIVE_INFINITY) + REFUSING_MS_MAX;
+    await this.settled(clientId, Math.min(askedAtMs + PENDING_WRITES_MS_MAX, refusingUntilMs));
+    const refusedAtMs = this.recordRefusal(clientId, askedAtMs);
+    if (refusedAtMs === undefined) return true;
+    const refusedMs = Math.floor(this.#clock.now() - refusedAtMs);
+    if (refusedMs < REFUSING_MS_MAX) return false;
+    this.#overtaken.log(
+      { clientId, waitedMs: refusedMs },
+      'a client moves to another node before its last messages are stored: they may be ordered after its next ones. Check the storage of this node',
     );
+    return true;
+  }
+
+  /**
+   * Returns the time of the client's first refusal, or undefined if it has no pending writes. A request that is answered
+   * late or never counts from when its answer was due, because the peer refuses the client meanwhile.
+   */
+  recordRefusal(clientId: string, askedAtMs: number): number | undefined {
+    const writes = this.#clients.get(clientId);
+    if (writes?.all === undefined) return undefined;
+    writes.refusedAtMs ??= askedAtMs + PENDING_WRITES_MS_MAX;
+    return writes.refusedAtMs;
   }
 }
