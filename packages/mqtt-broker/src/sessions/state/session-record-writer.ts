@@ -18,7 +18,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { MqttError } from '../../protocol/errors.js';
-import { isUnsent } from './meta-write-batcher.js';
+import { isOutcomeUnknown, isUnsent } from './meta-write-batcher.js';
 import { type SessionRecord, STANDALONE_EPOCH } from './session-record.js';
 import { NO_REVISION, type SessionStore, type StoredSession, type SubscriptionChanges } from './session-store.js';
 
@@ -187,7 +187,9 @@ export class SessionRecordWriter {
       });
     } catch (error) {
       session.restoreUnsaved(changed);
-      if (state === 'changed' && !isUnsent(error)) {
+      // Only a new revision of the record fences a write that may still be applied. After any other failure, the
+      // record is not added to the next write, because a full disk accepts only deletions.
+      if (isOutcomeUnknown(error) || (state === 'changed' && !isUnsent(error))) {
         this.#record = 'changed';
         this.#isWanted = undefined; // the next write must not be dropped
       }
