@@ -65,6 +65,11 @@ function convertLimits({ options }: MosquittoConf, { settings, report }: Convers
     return value === undefined || value <= 0 ? undefined : Math.min(value, max);
   };
   settings.set('mqtt.limits.max_inflight', limit('max_inflight_messages', 65_535));
+  if (!options.has('max_inflight_messages'))
+    report.add(
+      'differs',
+      'a client gets up to 1,024 unacknowledged messages instead of 20; for lwIP or coreMQTT, lower mqtt.limits.max_inflight (docs/reference/mqtt.md)',
+    );
   settings.set('mqtt.limits.max_keep_alive_seconds', limit('max_keepalive', 65_535));
   if (limit('max_keepalive', Infinity) !== undefined)
     report.add('differs', 'max_keepalive applies only to MQTT 5 clients', options.get('max_keepalive'));

@@ -363,6 +363,12 @@ describe('input files', () => {
     const { limits, output } = await imported(conf, {}, { accept: ['max_qos', 'frob'] });
     expect(limits).toMatchObject({ max_inflight: 20, session_expiry_max_seconds: 60 * 86_400, max_packet_bytes: 4096 });
     expect(output.match(/mosquitto.conf:\d: \w+:/g)).toEqual(['mosquitto.conf:4: max_qos:', 'mosquitto.conf:6: frob:']);
+    expect(output).not.toContain('instead of 20');
+  });
+
+  it('names the larger window, if the file sets none', async () => {
+    const { limits, output } = await imported('max_packet_size 4096');
+    expect(output).toContain(`up to ${limits.max_inflight.toLocaleString('en')} unacknowledged messages instead of 20`);
   });
 
   it('imports a bridge with its password and client id, and disables an invalid one', async () => {
