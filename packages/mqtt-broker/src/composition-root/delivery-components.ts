@@ -193,7 +193,10 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
       later.queueReconciler().lastChangeOf(backlog.name, backlog.cursors()).stage === 'passed',
   });
   // The listeners of broker.subscribe().
-  const inProcessSubscribers = new InProcessSubscribers(new RateLimitedLog(clock, logger, { level: 'warn' }));
+  const inProcessSubscribers = new InProcessSubscribers(
+    new RateLimitedLog(clock, logger, { level: 'warn' }),
+    deps.deferredCalls,
+  );
   // Subscriptions that changed while the messages of peers were in flight.
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
   // Pauses the publisher of a large QoS 0 message.

@@ -69,9 +69,10 @@ export const Hold = {
   memory: 64,
   end: 128,
   quota: 256,
+  dispatch: 512,
 } as const;
 export type Hold = (typeof Hold)[keyof typeof Hold];
-assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 511, 'pause reasons must not share bits');
+assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 1023, 'pause reasons must not share bits');
 const THROTTLED = Hold.quota | Hold.rate;
 
 /** The longest delay by a quota. Half the keep alive may be shorter: the client's pings wait behind the message. */
@@ -157,6 +158,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#deps.ownership.refresh();
     this.#checkIteration();
     this.#gatheredBytes = 0;
+    if (this.#deps.deferredCalls.isInHook) this.#holdUntilDispatched();
     try {
       this.#decoder.push(chunk);
       if (!this.isHeldBy(Hold.end)) this.#rates?.onBytes(chunk.length);
@@ -164,6 +166,12 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#owner.refuse(error);
     }
     this.#updateBudget();
+  }
+
+  /** A delivery hook has written to a stream in this process. Its packets wait like the hook's other calls. */
+  #holdUntilDispatched(): void {
+    this.hold(Hold.dispatch);
+    this.#deps.deferredCalls.defer(() => this.releaseHold(Hold.dispatch));
   }
 
   #updateBudget(): void {
@@ -371,7 +379,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   get isDelayedByServer(): boolean {
-    return this.isHeldBy(Hold.engine | Hold.admission | Hold.permission | Hold.turn);
+    return this.isHeldBy(Hold.engine | Hold.admission | Hold.permission | Hold.turn | Hold.dispatch);
   }
 
   pauseUploads(): void {

@@ -3,24 +3,34 @@
 //
 //   - A delivery hook runs after the broker has found room for the message, and before it takes that room. So the hook's
 //     calls wait for the end of the dispatch.
-//   - A listener runs when its message has reached all other receivers, so its calls need not wait. Only a long chain of
-//     messages, each published for the previous one, waits for the next event-loop iteration, because it may be a loop.
+//   - The call of any other callback starts those calls, and then takes effect at once, because it may be the last for a
+//     client that the callback closes.
+//   - A call that may belong to a loop waits for the next event-loop iteration, so that the clients get a turn.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** The length of a chain of calls, each caused by the previous one, after which the clients get a turn. */
 export const CHAIN_LENGTH_MAX = 100;
+/** The same for publishes that follow each other through promises, where the cause of a message is unknown. */
+const MICROTASKS_MAX = 1000;
 
 export class DeferredCalls {
   readonly #clock: Clock;
   /** Unbounded, like the calls that an application makes in a loop of its own. */
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
   #isScheduled = false;
+  /** Whether the waiting calls are being started, or include one of a loop. Later calls must then queue behind them. */
+  #isOccupied = false;
   /** The rounds of calls since the clients had a turn. */
   #rounds = 0;
+  /** The microtasks that have published since the clients are known to have had a turn. */
+  #microtasks = 0;
+  #isMicrotaskCounted = false;
   /** The number of delivery hooks that are running. */
   runningHooks = 0;
+  /** The number of messages, each published for the previous one, that have led to the running callback. */
+  chainLength = 0;
   /** Set when the broker closes. A loop must then end, because it would keep the log busy. */
   isClosed = false;
 
@@ -32,14 +42,21 @@ export class DeferredCalls {
     return this.runningHooks > 0;
   }
 
-  get mustWait(): boolean {
-    return this.runningHooks > 0 || this.#waiting.length > 0;
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  /** Starts the waiting calls, if that is possible now. Returns whether a new call can start too. */
+  catchUp(): boolean {
+    if (this.isInHook) return false;
+    if (!this.#isOccupied && !this.isEmpty) this.#startWaiting();
+    return this.isEmpty;
   }
 
   /** Starts the call now if it may, and otherwise after the current dispatch and the waiting calls. */
   run(call: () => void): void {
-    if (this.mustWait) this.defer(call);
-    else call();
+    if (this.catchUp()) call();
+    else this.defer(call);
   }
 
   /** The call must not throw. */
@@ -51,21 +68,39 @@ export class DeferredCalls {
   /** Like defer(), for a call that may belong to a loop. Its round, or at least the next one, lets the clients go first. */
   deferLoop(call: () => void): void {
     this.#rounds = CHAIN_LENGTH_MAX;
+    this.#isOccupied = true;
     this.defer(call);
   }
+
+  /** Counts the running microtask, and returns whether so many have published that the clients are due for a turn. */
+  isStarving(): boolean {
+    if (this.#isMicrotaskCounted) return false;
+    // Half-way, so that occasional publishes schedule nothing.
+    if (this.#microtasks === MICROTASKS_MAX / 2)
+      this.#clock.setImmediate(() => {
+        this.#microtasks = 0;
+      });
+    this.#isMicrotaskCounted = true;
+    void Promise.resolve().then(this.#endMicrotask);
+    return ++this.#microtasks > MICROTASKS_MAX;
+  }
+
+  readonly #endMicrotask = (): void => {
+    this.#isMicrotaskCounted = false;
+  };
 
   /** Starts the waiting calls, so that their messages are stored before the storage closes. */
   close(): void {
     this.isClosed = true;
-    while (this.#waiting.length > 0) this.#startWaiting();
+    while (!this.isEmpty) this.#startWaiting();
   }
 
   #schedule(): void {
     const start = (): void => {
       this.#startWaiting();
       this.#isScheduled = false;
-      if (this.#waiting.length > 0) this.#schedule();
-      else this.#rounds = 0;
+      if (this.isEmpty) this.#rounds = 0;
+      else this.#schedule();
     };
     this.#isScheduled = true;
     if (this.#rounds++ < CHAIN_LENGTH_MAX) queueMicrotask(start);
@@ -77,6 +112,8 @@ export class DeferredCalls {
 
   /** The calls that these cause belong to the next round. */
   #startWaiting(): void {
+    this.#isOccupied = true;
     for (let left = this.#waiting.length; left > 0; left--) this.#waiting.shift()?.();
+    this.#isOccupied = !this.isEmpty;
   }
 }

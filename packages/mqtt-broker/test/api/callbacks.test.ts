@@ -1,5 +1,6 @@
 // No public call from a callback crashes the broker, and its publishes keep the order that they have outside one.
 
+import { Duplex } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import type { BrokerHooks, QoS } from '../../src/index.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../../src/testing/index.js';
@@ -91,6 +92,47 @@ describe('A listener', () => {
     test.broker.subscribe('t', ({ payload }) => heard.push(`${payload}`));
     void test.broker.publish({ topicName: 't', payload: '0' });
     expect(heard).toEqual(numbers(4));
+  });
+
+  it('finishes before the next listener gets the same message', async () => {
+    await using test = await start();
+    const heard: string[] = [];
+    for (const name of ['a', 'b', 'c'])
+      test.broker.subscribe('in', () => {
+        for (const n of [1, 2]) void test.broker.publish({ topicName: 'out', payload: `${name}${n}` });
+      });
+    test.broker.subscribe('out', ({ payload }) => heard.push(`${payload}`));
+    void test.broker.publish({ topicName: 'in', payload: '' });
+    expect(heard).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
+  });
+
+  it('sends a last message to the client that it closes, although a delivery hook has published', async () => {
+    const onDeliver = ({ topicName }: { topicName: string }) =>
+      void (topicName === 't' && test.broker.publish({ topicName: 'notice', payload: 'audit' }));
+    await using test = await start({ hooks: { onDeliver } });
+    const device = await subscriber(test, '+', { clientId: 'device' });
+    test.broker.subscribe('t', () => {
+      void test.broker.publish({ topicName: 'notice', payload: 'goodbye' });
+      test.broker.aedes.clients['device']?.close();
+    });
+    device.publish({ topicName: 't', payload: 'cause' });
+    expect(await drain(test, device)).toEqual(['cause', 'audit', 'goodbye']);
+  });
+
+  it('that awaits before it publishes neither starves the clients nor blocks close()', async () => {
+    const test = await start();
+    let sent = 0;
+    test.broker.subscribe('loop', async () => {
+      await Promise.resolve();
+      if (++sent < 1_000_000) await test.broker.publish({ topicName: 'loop', payload: `${sent}` });
+    });
+    void test.broker.publish({ topicName: 'loop', payload: '0' });
+    await test.connect();
+    await test.close();
+    await test.idle();
+    const atClose = sent;
+    await test.idle();
+    expect([sent, sent < 1_000_000]).toEqual([atClose, true]);
   });
 
   it('publishes 100,000 messages in one call, and loses none', async () => {
@@ -236,6 +278,43 @@ describe('A delivery hook', () => {
     expect(await drain(test, reader)).toEqual(['0', 'will']);
   });
 
+  it.each([0, 1] as const)('sends a notice at QoS %i, and closes the client before its next message', async (qos) => {
+    await using test = await start();
+    const { aedes } = test.broker;
+    aedes.authorizeForward = (client, packet) => {
+      if (packet.topic !== 'orders') return packet;
+      client.publish({ topic: 'notice', payload: 'expired', qos }, () => client.close());
+      return null;
+    };
+    const device = await subscriber(test, 'orders', persistent('device'));
+    for (const payload of numbers(5)) void test.broker.publish({ topicName: 'orders', payload, qos: 1 });
+    expect(await drain(test, device)).toEqual(['expired']);
+    aedes.authorizeForward = (_, packet) => packet;
+    const later = await drain(test, await test.connect(persistent('device')));
+    expect(later.filter((one) => one !== 'expired')).toEqual(['1', '2', '3', '4']);
+  });
+
+  it('closes the broker, which accepts no further packet', async () => {
+    await using test = await startWithHook(({ broker }) => broker.close());
+    const heard: string[] = [];
+    test.broker.subscribe('later', ({ payload }) => heard.push(`${payload}`));
+    const device = await subscriber(test, 'stop');
+    for (const topicName of ['stop', 'later', 'later']) device.publish({ topicName, payload: topicName });
+    await drain(test, device);
+    expect(heard).toEqual([]);
+  });
+
+  it('publishes through a stream in this process', async () => {
+    const stream = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
+    const publish = Buffer.from([0x32, 10, 0, 5, ...Buffer.from('audit'), 0, 1, ...Buffer.from('a')]);
+    await using test = await startWithHook((_, topicName) => topicName === 'orders' && stream.push(publish));
+    test.broker.acceptStream(stream, { scope: 'loopback' });
+    stream.push(Buffer.from([0x10, 13, 0, 4, ...Buffer.from('MQTT'), 4, 2, 0, 0, 0, 1, ...Buffer.from('s')]));
+    const dashboard = await subscriber(test, '+', { properties: { receiveMaximum: 1 } });
+    await test.broker.publish({ topicName: 'orders', payload: 'order', qos: 1 });
+    expect(await drain(test, dashboard)).toEqual(['order', 'a']);
+  });
+
   it('gets the error of an invalid argument, and can close the broker', async () => {
     let refused: Promise<void> | undefined;
     let closed: Promise<void> | undefined;
@@ -246,7 +325,8 @@ describe('A delivery hook', () => {
     const device = await subscriber(test, 'orders', persistent('device'));
     await test.broker.publish({ topicName: 'orders', payload: 'last', qos: 1 });
     await expect(refused).rejects.toMatchObject({ code: 'TOPIC_NAME_INVALID' });
-    expect(await drain(test, device)).toEqual(['last']);
+    await drain(test, device);
+    expect(device.isOpen).toBe(false);
     expect(test.broker.close()).toBe(closed);
   });
 });

@@ -114,6 +114,8 @@ export interface LinkToSession {
    * onCapacity().
    */
   send(message: LocalMessage): DirectOutcome;
+  /** Returns how many QoS 1 or 2 messages the send window takes now. */
+  sendCapacity?(): number;
   /** Resumes delivery after the write buffer has drained below its high-water mark. */
   onWritable(): void;
   /** Called when the client has closed. Packets already received are still processed, but nothing more is sent. */
