@@ -98,6 +98,20 @@ it('adopts a step of its peers once, and only if it has passed that time', () =>
   }
 });
 
+it('does not age the data of an unset clock, whose substitute was ahead of the time at the next start', () => {
+  const correctMs = Date.UTC(2026, 3, 11);
+  const unset = new ManualClock({ wallTimeMs: DAY });
+  unset.steps.follow({ wallTime: () => correctMs + 21 * DAY });
+  const stampMs = unset.wallTime() - 5_000;
+  const next = new ManualClock({ wallTimeMs: correctMs });
+  for (const _ of [1, 2]) next.steps.restore(unset.steps.own, []);
+  next.advance('1m');
+  expect([ageOf(next, stampMs), next.steps.own.length]).toEqual([65_000, 1]);
+  expect(timeAgo(next, HOUR)).toBeLessThan(stampMs);
+  next.advance('1h');
+  expect(timeAgo(next, HOUR)).toBe(correctMs + 60_000);
+});
+
 describe('systemClock', () => {
   afterEach(() => void jest.restoreAllMocks());
 

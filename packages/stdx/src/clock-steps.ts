@@ -120,8 +120,8 @@ export class ClockSteps {
    */
   restore(own: readonly ClockStep[], ofPeers: readonly ClockStep[]): void {
     const nowMs = this.#wallTime();
-    const observed = this.#own.filter((step) => !own.some((other) => isSameStep(step, other)));
-    this.#own = [...own, ...observed].slice(-STEPS_MAX);
+    const observed = this.#own.filter((step) => !own.some((other) => originOf(step) === originOf(other)));
+    this.#own = endingBy([...own, ...observed].slice(-STEPS_MAX), nowMs);
     const all = [...this.#own];
     for (const step of ofPeers.toSorted((a, b) => b.byMs - a.byMs)) {
       if (step.byMs < 0 || step.atMs > nowMs || all.some((known) => overlap(known, step))) continue;
@@ -140,6 +140,25 @@ export class ClockSteps {
 
 export function isSameStep(a: ClockStep, b: ClockStep): boolean {
   return a.atMs === b.atMs && a.byMs === b.byMs;
+}
+
+const originOf = ({ atMs, byMs }: ClockStep): number => atMs - byMs;
+
+/**
+ * A step to a time that is still ahead counts as undone. But a clock that is set has not returned to an unset time, so
+ * such a step ends at `nowMs` instead. Otherwise the data of the unset clock would be decades old.
+ */
+function endingBy(steps: readonly ClockStep[], nowMs: number): ClockStep[] {
+  let sumMs = 0;
+  const shortened = steps.toReversed().map((step) => {
+    const aheadMs = step.atMs + sumMs - Math.floor(nowMs);
+    const isUndone = aheadMs > CLOCK_SKEW_MS_MAX;
+    if (isUndone && (originOf(step) >= CLOCK_SET_FROM_MS || nowMs < CLOCK_SET_FROM_MS)) return step;
+    const valid = isUndone ? { ...step, atMs: step.atMs - aheadMs, byMs: step.byMs - aheadMs } : step;
+    sumMs += valid.byMs;
+    return valid;
+  });
+  return shortened.reverse();
 }
 
 /** Returns whether two forward steps skipped some of the same time. */
