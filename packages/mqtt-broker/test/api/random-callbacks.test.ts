@@ -223,13 +223,8 @@ it.each(Array.from({ length: count }, (_, n) => first + n))(
       const late = new SocketDevice('late', { version: 4, isClean: true, filters: ['state/#'], qos: 0 });
       devices.push(late);
       late.connect(app.port);
-      await eventually(
-        () => {
-          for (const received of [clean.received, app.listened])
-            expect(lastStates(received)).toEqual(lastStates(late.received));
-        },
-        { intervalMs: 10 },
-      );
+      // A client may end with another value, because QoS 0 overtakes the messages that wait in its queue.
+      await eventually(() => expect(lastStates(app.listened)).toEqual(lastStates(late.received)), { intervalMs: 10 });
       expect(overtakenByWills(clean.received, 'publisher3')).toEqual([]); // the others resend on later connections
     }
     // A restart ends the clean session and the listener, so their successors may get a resent message again.
