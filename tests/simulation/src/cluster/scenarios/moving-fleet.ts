@@ -10,6 +10,7 @@ import { at } from '@robustmq/stdx/at';
 import type { ToldClient } from '../../brokers/told-client.js';
 import type { Release } from '../../simulator.mjs';
 import type { ClusterNode } from '../cluster-node.js';
+import { cut } from '../faults.js';
 import { form, heal } from '../healing.js';
 import { type LoweredBound, withLoweredBounds } from './lowered-bounds.js';
 import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
@@ -63,6 +64,7 @@ export const MOVING_FLEET: Readonly<Record<string, Scenario>> = {
   }),
   'fleet-loses-its-node': moving(async (node) => void node.hold('SIGTERM'), SHUTDOWN_PROGRESS_MS),
   'fleet-moves-during-a-stall': moveDuringStalls,
+  'fleet-leaves-a-node-without-storage': leaveNodeWithoutStorage,
 };
 
 async function moveFleet(stage: Stage, release: Release, leave: Leave, progressMs: number): Promise<void> {
@@ -177,6 +179,53 @@ async function moveDuringStalls(stage: Stage): Promise<void> {
     const hasOffline = (id: string): boolean => backend.got.includes(`${id} is offline`);
     await run.expect('each will and last message arrives', () => clientIds.every(hasOffline));
   }
+}
+
+/** A broker keeps its metadata and its peers, but none of its appends or cursor commits gets a response. */
+async function leaveNodeWithoutStorage(stage: Stage): Promise<void> {
+  const { run } = stage;
+  const parts = stage.install({ nodes: [['meta'], ['journal'], ['broker'], ['broker']], ids: 'explicit' });
+  const { cluster, traffic } = parts;
+  const [journal, old, next] = [cluster.node(2), cluster.node(3), cluster.node(4)];
+  for (const node of cluster.nodes) node.start();
+  const backend = await stage.connect(parts, next, 'backend', DAY_SECONDS);
+  await backend.subscribe('state/#', 1);
+  (await stage.connect(parts, old, 'probe')).leave();
+  const prepare = async (number: number): Promise<() => Promise<void>> => {
+    const clientId = `device ${number}`;
+    const isPersistent = number % 2 === 0;
+    const session = { clientId, expirySeconds: isPersistent ? DAY_SECONDS : 0, resumes: isPersistent };
+    const offline = { topic: `state/${clientId}`, payload: `${clientId} is offline` };
+    const hasWill = number % 4 < 2;
+    const first = await traffic.connect(old, hasWill ? { ...session, will: offline } : session);
+    assert(first !== undefined, 'a healthy node accepts a client');
+    if (number >= 4) await first.subscribe('commands', 1);
+    return async () => {
+      if (!hasWill) void first.publish({ ...offline, qos: 1, retain: true });
+      await run.pause(50);
+      first.leave();
+      let refusedAtMs: number | undefined;
+      while ((await traffic.connect(next, session, CONNACK_MS_MAX)) === undefined) {
+        refusedAtMs ??= run.nowMs;
+        assert(
+          run.nowMs - refusedAtMs <= 60_000,
+          'no client is refused later than 60 s after its first refusal',
+          clientId,
+        );
+        await run.pause(500);
+      }
+      assert(refusedAtMs !== undefined, 'a client with pending writes is refused', clientId);
+      run.tell(clientId, `is admitted ${Math.round(run.nowMs - refusedAtMs)} ms after its first refusal`);
+    };
+  };
+  const moves = await Promise.all(Array.from({ length: 8 }, (_, number) => prepare(number)));
+  await backend.publish({ topic: 'commands', payload: 'moves the cursors', qos: 1 });
+  await run.pause(50);
+
+  run.tell(old.name, 'loses its storage');
+  const ends = [old.machine.address, journal.machine.address];
+  cut(cluster, (from, to) => ends.includes(from) && ends.includes(to));
+  await Promise.all(moves.map((move) => move()));
 }
 
 function connect({ traffic }: Parts, node: ClusterNode, clientId: string): Promise<ToldClient | undefined> {

@@ -69,13 +69,14 @@ export class PendingWrites {
    */
   async admitsMove(clientId: string, askedAtMs: number): Promise<boolean> {
     const refusingUntilMs = (this.#clients.get(clientId)?.refusedAtMs ?? Number.POSITIVE_INFINITY) + REFUSING_MS_MAX;
-    await this.settled(clientId, Math.min(askedAtMs + PENDING_WRITES_MS_MAX, refusingUntilMs));
+    const untilMs = Math.min(askedAtMs + PENDING_WRITES_MS_MAX, refusingUntilMs);
+    await this.settled(clientId, untilMs);
     const refusedAtMs = this.recordRefusal(clientId, askedAtMs);
     if (refusedAtMs === undefined) return true;
-    const refusedMs = Math.floor(this.#clock.now() - refusedAtMs);
-    if (refusedMs < REFUSING_MS_MAX) return false;
+    const nowMs = Math.max(this.#clock.now(), untilMs); // a timer can fire a fraction of a millisecond early
+    if (nowMs < refusedAtMs + REFUSING_MS_MAX) return false;
     this.#overtaken.log(
-      { clientId, waitedMs: refusedMs },
+      { clientId, waitedMs: Math.round(nowMs - refusedAtMs) },
       'a client moves to another node before its last messages are stored: they may be ordered after its next ones. Check the storage of this node',
     );
     return true;
