@@ -134,7 +134,9 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   /** Set while a large packet waits for memory. */
   wait: PayloadWait | undefined;
   #aliases: TopicAliases | undefined;
-  /** Set while the remaining packets of a closed client are being processed. */
+  /** Whether the remaining packets of a closed client are being processed. */
+  isFinishing = false;
+  /** Set once the transport has delivered the last of those packets. */
   #onServed: (() => void) | undefined;
   /** See SessionPort. */
   hasUndecidedSubscribe = false;
@@ -437,19 +439,15 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   /**
-   * Called at the end of input. Calls `onServed` once all buffered packets are processed, unless the connection ends
-   * first. Replaces any earlier callback.
+   * Called when the client has closed. Calls `onServed` once all buffered packets are processed, unless the connection
+   * ends first. Replaces any earlier callback. Without one, the transport has more input, and another call follows.
    */
-  finish(onServed: () => void): void {
+  finish(onServed: (() => void) | undefined): void {
     assert(!this.isHeldBy(Hold.end), 'a closed connection must not process packets');
+    this.isFinishing = true;
     this.#onServed = onServed;
     this.releaseHold(Hold.congestion); // few responses remain, and a closed client may never read them
     this.#checkServed();
-  }
-
-  /** Whether the remaining packets of a closed client are being processed. */
-  get isFinishing(): boolean {
-    return this.#onServed !== undefined;
   }
 
   /**
@@ -465,6 +463,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     const onServed = this.#onServed;
     if (onServed === undefined || this.isHeldBy(Hold.permission | Hold.quota) || this.#decoder.hasWaiting) return;
     if (this.link?.isPublishing === true) return;
+    this.isFinishing = false;
     this.#onServed = undefined;
     onServed();
   }
@@ -473,6 +472,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   end(): void {
     assert(!this.isHeldBy(Hold.end), 'a connection must end only once');
     this.link = undefined;
+    this.isFinishing = false;
     this.#onServed = undefined;
     this.#holds |= Hold.end; // permanent: buffered input is never decoded
     this.#rates?.close();

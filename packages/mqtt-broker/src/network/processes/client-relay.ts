@@ -99,6 +99,10 @@ export class ClientRelay implements TransportReceiver {
     this.#link.sendBody(FrameKind.ended, this.#number, cause ?? '');
   }
 
+  onWriteFailed(): void {
+    this.#link.sendValue(FrameKind.leave, this.#number, 0);
+  }
+
   onClose(cause: string): void {
     this.#link.sendBody(FrameKind.closed, this.#number, cause);
     this.#onClosed(this.#number);

@@ -73,6 +73,6 @@ export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
  * Increment this on every change of the frame format. After an upgrade on disk, a server that is still running would
  * start listener processes of the newer version.
  */
-export const FRAMES_VERSION = 5;
+export const FRAMES_VERSION = 6;
 
 export const ALIVE_EVERY_MS = 1000;

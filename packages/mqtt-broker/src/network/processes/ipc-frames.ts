@@ -15,7 +15,7 @@
 //   again    -                                            send an earlier buffer to this client: the newest
 //                                                         small one (0), or the n-th large one (from 1)
 //   forget   -                                            release the buffers that `again` refers to
-//   leave    -                                            like `ended`, when no more input is expected
+//   leave    a write has failed, and input may follow     like `ended`, when no more input is expected
 //   admitted -                                            the client was accepted: seconds until a probe
 //                                                         (upper 16 bits), and its keep alive
 //   gathered bytes received of a large message            -

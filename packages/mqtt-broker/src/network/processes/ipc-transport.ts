@@ -127,6 +127,7 @@ export class IpcTransport implements ClientTransport {
     if (kind === FrameKind.counted) this.#receiver?.onFrame?.();
     else if (kind === FrameKind.gathered) this.#receiver?.onGathering?.(value);
     else if (kind === FrameKind.taken) this.#onSent(value);
+    else if (kind === FrameKind.leave) this.#receiver?.onWriteFailed?.();
   }
 
   onEnd(cause: string | undefined): void {

@@ -69,7 +69,8 @@ export function attachTo(
     );
   taken.set(server, paths.add(asked));
   const { refusals, clock } = deps;
-  const take = upgradesTo(deps.accept, { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock });
+  const upgrade = { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock, isOwnSocket: false };
+  const take = upgradesTo(deps.accept, upgrade);
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
     const wanted = withoutSlash(pathOf(request));
     if (wanted === asked) {

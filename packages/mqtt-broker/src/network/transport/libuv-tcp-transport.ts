@@ -14,6 +14,7 @@ import type { AdmissionQueue, Place } from './admission-queue.js';
 import { internalBinding } from './internal-binding.js';
 import {
   type ClientTransport,
+  isPeerLost,
   type Liveness,
   type PeerAddress,
   plainAddress,
@@ -145,7 +146,10 @@ class DirectTransport implements ClientTransport {
   #receiver: TransportReceiver | undefined;
   /** `stopped`: paused with a full buffer. `eof`: the peer has closed, and the receiver has not been notified yet. */
   #input: 'reading' | 'stopped' | 'eof' | 'ended' = 'reading';
-  #output: 'open' | 'ending' | 'ended' | 'destroyed' = 'open';
+  /** `failed`: a write has shown that the peer is lost, and the remaining input is being read. */
+  #output: 'open' | 'failed' | 'ending' | 'ended' | 'destroyed' = 'open';
+  /** The error of that write. */
+  #failure: string | undefined;
   #isPaused = false;
   /** Bytes read while paused. */
   #unread: Buffer | undefined;
@@ -210,7 +214,8 @@ class DirectTransport implements ClientTransport {
       else this.#receiver?.onBytes(chunk);
     } else if (result === UV_EOF) {
       this.#input = 'eof';
-      if (this.#place === undefined) this.#deliverBuffered();
+      if (this.#output === 'failed') this.destroy();
+      else if (this.#place === undefined) this.#deliverBuffered();
       else if (this.#unread === undefined || !containsPublish(this.#unread)) this.destroy();
     } else this.#check('read', result);
   }
@@ -306,6 +311,7 @@ class DirectTransport implements ClientTransport {
   }
 
   end(): void {
+    if (this.#output === 'failed') this.destroy();
     if (this.#output !== 'open') return;
     this.#output = 'ending';
     if (this.#queued === undefined) this.#shutDown();
@@ -331,7 +337,7 @@ class DirectTransport implements ClientTransport {
     else this.end();
   }
 
-  destroy(cause = 'the socket is closed'): void {
+  destroy(cause = this.#failure ?? 'the socket is closed'): void {
     if (this.#output === 'destroyed') return;
     this.#output = 'destroyed';
     this.#queued = undefined;
@@ -348,9 +354,29 @@ class DirectTransport implements ClientTransport {
     });
   }
 
-  /** Closes the connection if a system call failed. Returns whether it succeeded. */
+  /** Returns whether a system call succeeded. If not, closes the connection, unless that would discard input. */
   #check(call: 'read' | 'write' | 'shutdown', status: number): boolean {
-    if (status < 0) this.destroy(`${call} ${getSystemErrorName(status)}`);
-    return status >= 0;
+    if (status >= 0) return true;
+    const code = getSystemErrorName(status);
+    const mayHaveInput = this.#output === 'open' && (this.#input === 'reading' || this.#input === 'stopped');
+    if (call === 'write' && isPeerLost(code) && mayHaveInput) this.#readRest(`${call} ${code}`);
+    else this.destroy(`${call} ${code}`);
+    return false;
+  }
+
+  /** The kernel keeps the input of a connection that was reset, until it is read or the socket is closed. */
+  #readRest(failure: string): void {
+    this.#output = 'failed';
+    this.#failure = failure;
+    this.#queued = undefined;
+    // The receiver is not reentrant.
+    process.nextTick(() => {
+      if (this.#output !== 'failed') return;
+      const unread = this.#unread;
+      this.#unread = undefined;
+      if (unread !== undefined) this.#receiver?.onBytes(unread);
+      this.#deliverBuffered(); // restarts a stopped read, which can then reach the end
+      this.#receiver?.onWriteFailed?.();
+    });
   }
 }

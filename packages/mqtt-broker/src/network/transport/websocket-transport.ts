@@ -15,6 +15,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { WebSocket } from 'ws';
 import { LARGE_BYTES } from '../../protocol/frame-reader.js';
+import { deferWriteFailure } from './defer-write-failure.js';
 import { startProbing, unsentBytesOf } from './stream-transport.js';
 import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from './transport.js';
 
@@ -45,6 +46,8 @@ export interface WebSocketCarrier {
   readonly mayBeProxied: boolean;
   /** The underlying socket. */
   readonly stream: Duplex;
+  /** Whether one of the broker's own listeners has accepted the socket, instead of the application's server. */
+  readonly isOwnSocket: boolean;
   readonly clock: Clock;
   /** Maximum bytes that a client may send before it is accepted. */
   readonly unauthenticatedBytesMax: number;
@@ -109,6 +112,7 @@ export class WebSocketTransport implements ClientTransport {
     assert(this.#receiver === undefined, 'a transport must be opened only once');
     this.#receiver = receiver;
     const socket = this.#socket;
+    if (this.#carrier.isOwnSocket) deferWriteFailure(this.#carrier.stream, this);
     this.#carrier.stream.on('data', this.#count);
     socket.on('message', (message, isBinary) => {
       this.#messageBytes = 0;
@@ -134,6 +138,10 @@ export class WebSocketTransport implements ClientTransport {
     });
   }
 
+  onWriteFailed(): void {
+    this.#receiver?.onWriteFailed?.();
+  }
+
   admitted({ keepAliveSeconds, probeSeconds }: Liveness): void {
     this.#stopCounting();
     this.#carrier.stream.on('data', this.#gather);
@@ -155,7 +163,7 @@ export class WebSocketTransport implements ClientTransport {
   }
 
   resume(): void {
-    this.#socket.resume();
+    if (!this.#carrier.stream.destroyed) this.#socket.resume(); // it would drop the input that `ws` parses on close
   }
 
   end(): void {

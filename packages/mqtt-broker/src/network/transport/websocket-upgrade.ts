@@ -70,9 +70,9 @@ export function messageLimits({
 /** Returns an upgrade handler that passes valid clients to `accept` and rejects other requests with a reason. */
 export function upgradesTo(
   accept: Accept,
-  options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'>,
+  options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'> & Pick<WebSocketCarrier, 'isOwnSocket'>,
 ): (upgrade: Upgrade, direct: PeerAddress) => void {
-  const { refusals, clock, unauthenticatedBytesMax, onTooLarge, trustedProxies } = options;
+  const { refusals, clock, unauthenticatedBytesMax, onTooLarge, trustedProxies, isOwnSocket } = options;
   const sockets = new WebSocketServer({
     noServer: true,
     clientTracking: false,
@@ -104,7 +104,16 @@ export function upgradesTo(
     }
     const mayBeProxied = client !== from || from.scope === 'loopback';
     const kind = isTls ? 'wss' : 'ws';
-    const carrier = { kind, peer, mayBeProxied, stream, clock, unauthenticatedBytesMax, onTooLarge } as const;
+    const carrier = {
+      kind,
+      peer,
+      mayBeProxied,
+      stream,
+      isOwnSocket,
+      clock,
+      unauthenticatedBytesMax,
+      onTooLarge,
+    } as const;
     sockets.handleUpgrade(request, stream, head, (socket) => {
       splitLargeMessages(socket, options.messageBytesMax);
       accept(new WebSocketTransport(socket, carrier));
