@@ -19,6 +19,9 @@ const CLUSTER_ROWS = {
   failed: { title: 'Failed attempts' },
 };
 
+/** The rule of docs/upgrade.md. */
+const DRAINED_PER_SECOND = 60;
+
 export async function run({ quick, scratch }: BenchContext): Promise<Report> {
   const samples = new Samples(CLUSTER_ROWS, 1);
   const minute = () => sleep(quick ? 1000 : 60_000);
@@ -63,14 +66,16 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
     await fleet.checkDelivery();
     refused = await fleet.total('refused');
   };
-  await attempt('three nodes', measure, 6 * STEP_MS_MAX);
+  await attempt('three nodes', measure, 8 * STEP_MS_MAX);
   return {
     markdown: `${samples.byContender('Step')}\n\nConnection attempts that got an error in CONNACK: ${refused}.`,
   };
 }
 
 async function drain(node: ClusterNode, id: number): Promise<void> {
-  await node.command(['nodes', 'drain', String(id)]);
+  const seconds = Math.max(1, Math.ceil((await node.metric('mqtt_connections')) / DRAINED_PER_SECOND));
+  await node.command(['nodes', 'drain', String(id), '--over', `${seconds}s`]);
+  await sleep(seconds * 1000);
   await until('the drain', async () => (await node.metric('mqtt_connections')) === 0);
 }
 

@@ -27,6 +27,9 @@ export class CredentialMismatch extends NodeCallError {
 const ITS_VERSION = 'its version';
 const STILL_STARTING = 'it is still starting';
 
+/** How releases up to 0.13 refuse a BrokerChange that they do not know. They send no code for it. */
+export const UNKNOWN_CHANGE = 'this version does not support the request';
+
 export const stillStarting = (): NodeCallError => new NodeCallError('USAGE', STILL_STARTING, 'starting');
 
 export const unsupportedByVersion = (what: string, code: 'USAGE' | 'NO_ANSWER' = 'USAGE'): NodeCallError =>

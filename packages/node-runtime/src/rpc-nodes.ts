@@ -12,6 +12,7 @@ import { RuntimeError } from './errors.js';
 import {
   type AskResponse,
   BrokerChange,
+  type ChangeBrokerRequest,
   type ConnectedClient,
   type GetBrokerResponse,
   NodeServiceClient,
@@ -23,6 +24,7 @@ import {
   NODE_FAILURES,
   NodeCallError,
   nodeFailureIn,
+  UNKNOWN_CHANGE,
   unsupportedByVersion,
 } from './node-call-error.js';
 
@@ -46,7 +48,7 @@ export interface ConnectedClients {
 
 /** A command for a broker: drain all clients, accept clients again (`serve`), or disconnect `count` clients. */
 export type BrokerOrder =
-  | { readonly kind: 'drain' }
+  | { readonly kind: 'drain'; readonly durationSeconds?: number | undefined }
   | { readonly kind: 'serve' }
   | { readonly kind: 'send away'; readonly count: number };
 
@@ -124,17 +126,28 @@ function respondWith<Answer>(answer: sendUnaryData<Answer>, work: () => Promise<
   );
 }
 
-function orderOf({ change, count }: { readonly change: BrokerChange; readonly count: number }): BrokerOrder {
+function orderOf({ change, count, durationSeconds }: ChangeBrokerRequest): BrokerOrder {
   switch (change) {
     case BrokerChange.DRAIN:
       return { kind: 'drain' };
+    case BrokerChange.DRAIN_OVER:
+      return { kind: 'drain', durationSeconds };
     case BrokerChange.SERVE:
       return { kind: 'serve' };
     case BrokerChange.SEND_AWAY:
       return { kind: 'send away', count };
     default:
-      throw new RuntimeError('USAGE', 'this version does not support the request');
+      throw unsupportedByVersion('request');
   }
+}
+
+function requestOf(order: BrokerOrder): ChangeBrokerRequest {
+  const none = { count: 0, durationSeconds: 0 };
+  if (order.kind === 'serve') return { ...none, change: BrokerChange.SERVE };
+  if (order.kind === 'send away') return { ...none, change: BrokerChange.SEND_AWAY, count: order.count };
+  const { durationSeconds } = order;
+  if (durationSeconds === undefined) return { ...none, change: BrokerChange.DRAIN };
+  return { ...none, change: BrokerChange.DRAIN_OVER, durationSeconds };
 }
 
 /** The call timeout. A healthy node responds within milliseconds. */
@@ -178,11 +191,7 @@ export class NodeCalls {
   }
 
   async change(address: string, order: BrokerOrder, to?: number): Promise<void> {
-    const change = { drain: BrokerChange.DRAIN, serve: BrokerChange.SERVE, 'send away': BrokerChange.SEND_AWAY }[
-      order.kind
-    ];
-    const request = { change, count: order.kind === 'send away' ? order.count : 0 };
-    await this.#call({ address, to }, (client, ...rest) => client.changeBroker(request, ...rest));
+    await this.#call({ address, to }, (client, ...rest) => client.changeBroker(requestOf(order), ...rest));
   }
 
   /** The response is not validated. */
@@ -300,6 +309,7 @@ function headersOf(secret: string | undefined, to: number | undefined): Metadata
 function errorOf(failure: ServiceError, timeoutMs = CALL_TIMEOUT_MS): NodeCallError {
   const { code, details } = failure;
   if (code === status.FAILED_PRECONDITION) {
+    if (details === UNKNOWN_CHANGE) return unsupportedByVersion('request');
     const [sent = nodeFailureIn(details)] = failure.metadata.get(FAILURE_KEY);
     return new NodeCallError(
       'USAGE',

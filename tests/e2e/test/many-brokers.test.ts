@@ -149,6 +149,27 @@ it('a stopping node is unready at once but accepts clients for a while; a second
   expect({ ...(await server.exited), stderr: server.text }).toEqual({ code: 0, signal: null, stderr: '' });
 }, 90_000);
 
+it('a drain over an hour moves one client at a time, until the node is resumed or stopped', async () => {
+  const cluster = await startAll([1, 2, 3], { 'mqtt.cluster.drain_delay_seconds': '0' });
+  const run = async (...words: readonly string[]) => {
+    const { stdout, stderr } = await runCommand(['nodes', ...words, '--data-path', cluster.pathOf(3)]);
+    return `${stdout}${stderr}`;
+  };
+  const clients = await Promise.all(
+    ['a', 'b', 'c'].map((clientId) => connect(cluster.urlOf(1), { clientId, reconnectPeriod: 0 })),
+  );
+  const connected = () => clients.filter((client) => client.connected).length;
+  expect(await run('drain', '1', '--over', '90')).toContain('is not a valid duration');
+  expect(await run('drain', '1', '--over', '1h')).toMatch(/^node 1 is draining over 3600 s/);
+  await eventually(() => expect(connected()).toBe(2));
+  expect(await run('resume', '1')).toBe('node 1 accepts clients\n');
+  expect(connected()).toBe(2);
+  await run('drain', '1', '--over', '1h');
+  await eventually(() => expect(connected()).toBe(1));
+  expect(await cluster.end(1, 'SIGTERM')).toBe(0);
+  await eventually(() => expect(connected()).toBe(0));
+}, 120_000);
+
 it('an operator drains and resumes nodes from any node, and no client reconnects twice', async () => {
   const cluster = await startAll([1, 2, 3], {
     'mqtt.cluster.drain_delay_seconds': '0',

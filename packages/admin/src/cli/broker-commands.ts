@@ -4,6 +4,7 @@ import { type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { describeUnreachable, type TerminalFlags } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
+import { durationAmbiguity, parseDuration } from '@robustmq/stdx/duration';
 import { pause } from '@robustmq/stdx/pause';
 import { hasCode } from '../client/admin-client.js';
 import type { CommandContext } from './command-context.js';
@@ -29,9 +30,28 @@ export const brokerCommands: readonly AdminCommand[] = [
     typed: 'nodes drain <node>',
     about: 'move the clients of a node to its peers, and refuse new connections',
     args: NODE_ARG,
-    examples: [{ typed: 'nodes drain 2', does: 'prepare node 2 for maintenance' }],
-    run: async ({ node: nodeId }, { client, result }) => {
-      const output = await client.call((await operations()).drainNode, { nodeId });
+    flags: {
+      over: {
+        type: 'string',
+        describe:
+          'spread the disconnects evenly over this time, such as 3m; default: mqtt.cluster.drain, at 100 clients a second or more',
+      },
+    },
+    examples: [
+      { typed: 'nodes drain 2', does: 'prepare node 2 for maintenance' },
+      { typed: 'nodes drain 2 --over 3m', does: 'give the other nodes time to admit a large fleet' },
+    ],
+    run: async ({ node: nodeId, over }, { client, result }) => {
+      const { drainNode, DRAIN_SECONDS_MAX } = await operations();
+      const spread = over !== undefined && { durationSeconds: drainSecondsOf(over, DRAIN_SECONDS_MAX) };
+      const output = await client.call(drainNode, { nodeId, ...spread }).catch((error: unknown) => {
+        if (!spread || !hasCode(error, 'INVALID_REQUEST') || error.problem.errors?.[0]?.field !== 'durationSeconds')
+          throw error;
+        throw new RuntimeError(
+          'USAGE',
+          'the server runs a release that cannot spread a drain: omit --over, or use an upgraded node',
+        );
+      });
       return result(output, `${asLine(output.message)}. \`nodes list\` shows the remaining clients`);
     },
   }),
@@ -107,6 +127,13 @@ async function balance({ client, load, print, result }: CommandContext): Promise
   const nodes = report.answers.map(({ node, clients }) => ({ nodeId: node, connectedClients: clients }));
   result({ balanced: exitCode === 0, nodes }, []);
   return exitCode;
+}
+
+function drainSecondsOf(over: string, secondsMax: number): number {
+  const seconds = (parseDuration(over) ?? 0) / 1000;
+  if (Number.isInteger(seconds) && seconds > 0 && seconds <= secondsMax) return seconds;
+  const advice = durationAmbiguity(over) ?? `write whole seconds from 1s to ${secondsMax / 3600}h, such as 90s or 3m`;
+  throw new RuntimeError('USAGE', `--over "${over}" is not a valid duration: ${advice}`);
 }
 
 /** Repeats the removal until the replicas of the node are re-created elsewhere. */

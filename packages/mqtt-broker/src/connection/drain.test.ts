@@ -72,6 +72,28 @@ describe('A draining broker', () => {
     expect([left[0]?.atMs, left.length]).toEqual([3_000, 100]);
   });
 
+  it('spreads a few clients over the whole duration if it has no minimum rate', async () => {
+    come(6);
+    const emptied = empty({ delayMs: 0, durationMs: 180_000, clientsPerSecondMin: 0 });
+    await pass(151_000);
+    await emptied;
+    expect(left.map(({ atMs }) => Math.round(atMs / 1000))).toEqual([0, 30, 60, 90, 120, 150]);
+  });
+
+  it.each([
+    ['it is aborted', () => signal.abort()],
+    ['its peers are gone', () => (peerAvailability = 'none')],
+  ])('ends a long drain at once if %s', async (_, end) => {
+    come(6);
+    const endedMs = empty({ delayMs: 0, durationMs: 180_000, clientsPerSecondMin: 0 }).then(
+      () => clock.now() - beganMs,
+    );
+    await pass(40_000);
+    end();
+    await pass(50);
+    expect([await endedMs, left.length]).toEqual([40_050, 2]);
+  });
+
   it('ends after clientsMs if no worker has a job', async () => {
     come(1_500);
     const endedMs = empty({ clientsMs: 7_000 }).then(() => clock.now() - beganMs);

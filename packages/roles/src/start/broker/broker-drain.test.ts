@@ -64,6 +64,17 @@ describe('The clients of a node move to its peers', () => {
     await shared[Symbol.asyncDispose]();
   });
 
+  it('over the duration of one command, without a minimum rate', async () => {
+    const { done, shared } = setUp(new AbortController().signal);
+    await shared.follow({ kind: 'drain', durationSeconds: 180 });
+    await shared.follow({ kind: 'drain' });
+    expect(done).toEqual([
+      ['drain', true, { delayMs: 5_000, durationMs: 180_000, clientsPerSecondMin: 0 }],
+      ['drain', true, { delayMs: 5_000, durationMs: 10_000 }],
+    ]);
+    await shared[Symbol.asyncDispose]();
+  });
+
   it.each([
     [[], { delayMs: 5_000, durationMs: 10_000, clientsMs: 7_000 }],
     [['shutdown.deadline_ms=25000'], { delayMs: 5_000, durationMs: 10_000, clientsMs: 10_000 }],

@@ -57,7 +57,10 @@ export class BrokerDrain implements AsyncDisposable {
       this.#peerCheck = new AbortController();
       void this.#serveWhenNeeded(this.#peerCheck.signal);
     }
-    const done = order.kind === 'drain' ? this.#broker.drain(times) : this.#broker.rebalance(order.count, times);
+    const spread = order.kind === 'drain' &&
+      order.durationSeconds !== undefined && { durationMs: order.durationSeconds * 1000, clientsPerSecondMin: 0 };
+    const done =
+      order.kind === 'drain' ? this.#broker.drain({ ...times, ...spread }) : this.#broker.rebalance(order.count, times);
     done.catch((error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`));
   }
 

@@ -31,6 +31,8 @@ export const BrokerChange = {
   SERVE: 2,
   /** SEND_AWAY - Moves `count` clients to peers. */
   SEND_AWAY: 3,
+  /** DRAIN_OVER - Like DRAIN, but spread over `duration_seconds`. It is a value of its own, so that releases up to 0.13 refuse it. */
+  DRAIN_OVER: 4,
 } as const;
 
 export type BrokerChange = typeof BrokerChange[keyof typeof BrokerChange];
@@ -40,6 +42,7 @@ export namespace BrokerChange {
   export type DRAIN = typeof BrokerChange.DRAIN;
   export type SERVE = typeof BrokerChange.SERVE;
   export type SEND_AWAY = typeof BrokerChange.SEND_AWAY;
+  export type DRAIN_OVER = typeof BrokerChange.DRAIN_OVER;
 }
 
 export interface CoordinateGroupRequest {
@@ -118,6 +121,7 @@ export interface ConnectedClient {
 export interface ChangeBrokerRequest {
   change: BrokerChange;
   count: number;
+  durationSeconds: number;
 }
 
 export interface ChangeBrokerResponse {
@@ -684,7 +688,7 @@ export const ConnectedClient: MessageFns<ConnectedClient> = {
 };
 
 function createBaseChangeBrokerRequest(): ChangeBrokerRequest {
-  return { change: 0, count: 0 };
+  return { change: 0, count: 0, durationSeconds: 0 };
 }
 
 export const ChangeBrokerRequest: MessageFns<ChangeBrokerRequest> = {
@@ -694,6 +698,9 @@ export const ChangeBrokerRequest: MessageFns<ChangeBrokerRequest> = {
     }
     if (message.count !== 0) {
       writer.uint32(16).uint32(message.count);
+    }
+    if (message.durationSeconds !== 0) {
+      writer.uint32(24).uint32(message.durationSeconds);
     }
     return writer;
   },
@@ -725,6 +732,14 @@ export const ChangeBrokerRequest: MessageFns<ChangeBrokerRequest> = {
             }
 
             message.count = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.durationSeconds = reader.uint32();
             continue;
           }
         }
