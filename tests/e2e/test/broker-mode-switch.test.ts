@@ -33,7 +33,7 @@ it('switching from active-standby to active-active and back loses no message and
 
   for (const node of NODES) run(node, 'one');
   const first = await Promise.any(NODES.map(serves));
-  expect(cluster.serverOf(first).transcript()).toContain('survive the loss of 1');
+  expect(cluster.serverOf(first).transcript()).toContain('3 replicas on disk');
   await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
   await load.allGoOn();
   const others = NODES.filter((node) => node !== first);

@@ -83,7 +83,7 @@ async function untilCopied(http: string | undefined): Promise<void> {
   for (;;) {
     const response = await fetch(`http://${http}/status`);
     const { messages } = (await response.json()) as { messages?: string };
-    if (messages === '2 replicas on disk, on nodes 4 and 5: acknowledged messages survive the loss of 1 node') return;
+    if (messages === '2 replicas on disk, on nodes 4 and 5') return;
     await pause(systemClock, LOOK_MS);
   }
 }

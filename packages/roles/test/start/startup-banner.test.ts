@@ -8,6 +8,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import { bannerLogLines, terminalBanner } from '../../src/start/registration/startup-banner.js';
 import { countReplicas, replicationFactorForNewShards } from '../../src/status/actual-replica-count.js';
+import { describeStorage } from '../../src/status/status-descriptions.js';
 import { commandOf, suggestedCommand } from '../../src/terminal/format-shell-command.js';
 
 const app = { name: 'robust-server', version: '1.2.3' };
@@ -132,7 +133,7 @@ describe('The replicas of messages', () => {
   });
 
   it.each([
-    [3, 3, [1, 2, 3], '3 replicas on disk, on nodes 1, 2 and 3: acknowledged messages survive the loss of 1 node'],
+    [3, 3, [1, 2, 3], '3 replicas on disk, on nodes 1, 2 and 3'],
     [
       1,
       3,
@@ -159,9 +160,9 @@ describe('The replicas of messages', () => {
   });
 
   it.each([
-    [2, [4, 5], 2, '2 replicas on disk, on nodes 4 and 5: acknowledged messages survive the loss of 1 node'],
+    [2, [4, 5], 2, '2 replicas on disk, on nodes 4 and 5'],
     [1, [5], 2, '1 replica on disk, on node 5. The target is 2, which needs 1 more journal node'],
-    [3, [4, 5, 6], 3, '3 replicas on disk, on nodes 4, 5 and 6: acknowledged messages survive the loss of 1 node'],
+    [3, [4, 5, 6], 3, '3 replicas on disk, on nodes 4, 5 and 6'],
   ])('are %i on the brokers %j if no other node stores messages', async (copies, live, brokers, words) => {
     const meta = createMemoryMeta();
     await put(meta, 'journal/nodes/1', { mode: 'drains' });
@@ -173,6 +174,7 @@ describe('The replicas of messages', () => {
     const counted = await countReplicas(meta, new AbortController().signal);
     const node = nodeWith(['journal.replication_factor=3']);
     expect(terminalBanner(node, { state: 'is ready', replicas: counted }).join('\n')).toContain(words);
+    expect(describeStorage(node.config, counted)).not.toContain('survive');
     await meta.close();
   });
 
