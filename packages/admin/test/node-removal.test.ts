@@ -14,6 +14,8 @@ import { readDecommission } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { whenSafe } from '../src/cli/stop-when-replicated.js';
 import { AuditLog } from '../src/operations/audit-log.js';
+import { setReplicationFactor } from '../src/operations/replication.js';
+import { runOperation } from '../src/operations/run-operation.js';
 import { runCommand } from './command-runner.js';
 
 const opened: (() => unknown)[] = [];
@@ -79,6 +81,46 @@ async function register(nodes: readonly number[], roles = ['journal', 'broker'])
 const interruptAt = (waiting: RegExp) => (line: string) => {
   if (waiting.test(line)) throw new Error(line);
 };
+
+describe('a relaxed shard with one replica', () => {
+  const state = { phase: 'running', acceptsClients: true, memoryPressure: 'normal', disks: [], unreachablePeers: [] };
+  const stop = (node: number) => whenSafe(loaded, interruptAt(/^waiting/), async (warnings) => warnings, node);
+  const setFactor = async () => {
+    const services = {
+      program: 'robust-server',
+      clock: systemClock,
+      config: () => loaded.config,
+      meta: async () => meta.client,
+    };
+    const caller = { name: 'ann', role: 'admin', address: 'local' } as const;
+    return await runOperation(setReplicationFactor, { replicationFactor: 3 }, { caller, services });
+  };
+  beforeEach(async () => {
+    await register([1, 2, 3]);
+    await journal({ live: [1, 2, 3], shards: [[2], [1, 2, 3]] });
+    for (const node of [1, 2, 3]) await put(JOURNAL_KEYS.node(node), { incarnation: `${node}`, configuredFactor: 3 });
+    const name = 'mqtt/default/messages/0';
+    const config = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 100, bytes: 1024 } };
+    await put(JOURNAL_KEYS.shard(name), { name, uid: 0, epoch: 1, logStart: 0, config });
+    nodeState = JSON.stringify(state);
+  });
+
+  it.each([2, 3])('on a node of 0.13.0 lets node %i stop, with a warning', async (node) => {
+    expect(await stop(node)).toEqual([expect.stringMatching(/sessions depend on node 2.*Upgrade node 2/)]);
+  });
+
+  it('on a node of 0.13.0 does not hold up a change of the factor', async () => {
+    const { reassignment, warnings } = await setFactor();
+    expect(reassignment).toMatchObject({ done: true, message: expect.stringContaining('Upgrade node 2') });
+    expect(warnings).toEqual([expect.stringMatching(/^1 shard will stay unreplicated.*Upgrade node 2/)]);
+  });
+
+  it('on an upgraded node is treated like any other shard', async () => {
+    nodeState = JSON.stringify({ ...state, replicatesRelaxedShards: true });
+    await expect(stop(2)).rejects.toThrow('only replica');
+    expect(await setFactor()).toMatchObject({ reassignment: { done: false, shardsToUpdate: 1 }, warnings: [] });
+  });
+});
 
 describe('stop --when-safe', () => {
   const stop = (node = 2) => whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped', node);

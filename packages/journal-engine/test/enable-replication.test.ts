@@ -2,6 +2,7 @@
 
 import { expect, it } from '@jest/globals';
 import { type Offset, parseShardId, type ShardId } from '@robustmq/storage-adapter';
+import { updateReplicationPolicy } from '../src/registry/replication-policy.js';
 import type { SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
@@ -68,20 +69,55 @@ it.each([1, 3, 10, 30, 60, 100, 200, 400, 1_000, 3_000])(
   },
 );
 
-it('a shard that may lose its tail in a crash stays on the single disk', async () => {
-  const cluster = new SimulatedNodes();
+const RELAXED = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 60_000, bytes: 1024 * 1024 } } as const;
+
+it('a relaxed shard is replicated at startup, and reuses none of the offsets that a crash has lost', async () => {
+  const cluster = new SimulatedNodes({ auditIntervalMs: 500 });
   const [own, ...others] = cluster.nodes;
-  const durability = { kind: 'relaxed', ms: 100, bytes: 1024 * 1024 } as const;
+  const append = (text: string) =>
+    cluster.pass(100, () => writerOf(cluster, SHARD)?.running?.storage.append(SHARD, [{ payload: Buffer.from(text) }]));
   await cluster.pass(1_000, () => own.start({ replicationFactor: 1 }));
-  await cluster.pass(100, () => lifeOf(own).storage.createShard(SHARD, { cleanup: 'keep', durability }));
-  await cluster.pass(1_000, () => lifeOf(own).storage.append(SHARD, [{ payload: Buffer.from('a') }]));
-  own.crash('process');
-  await cluster.pass(5_000, () => {
-    for (const node of [own, ...others]) node.start();
+  await cluster.pass(100, () => lifeOf(own).storage.createShard(SHARD, RELAXED));
+  await append('synced');
+  await cluster.pass(61_000, () => {});
+  await append('unsynced');
+  own.crash('power');
+  await cluster.pass(1_000, () => {
+    for (const node of others) node.start();
   });
-  expect(await readAll(cluster)).toEqual(new Set(['0:a']));
-  expect((await cluster.segments()).map(({ replicas }) => replicas.map(({ node }) => node))).toEqual([[1], [1]]);
+  await cluster.pass(20_000, () => own.start());
+  await append('replicated');
+  own.crash('power');
+  await cluster.pass(20_000, () => {});
+  expect(await readAll(cluster)).toEqual(new Set(['0:synced', '65537:replicated']));
 });
+
+it.each([0, 1, 2, 5, 20, 100, 1_000])(
+  'a relaxed shard is converted under continuous appends, and loses nothing if the power fails %i ms later',
+  async (afterMs) => {
+    const cluster = new SimulatedNodes({ replicationFactor: 1, auditIntervalMs: 500 });
+    const [own] = cluster.nodes;
+    const acknowledged: string[] = [];
+    const isConverted = async () => (await cluster.registryOf(own).findShard(SHARD))?.record.writer !== undefined;
+    await cluster.pass(1_000, () => {
+      for (const node of cluster.nodes) node.start();
+    });
+    await cluster.pass(100, () => lifeOf(own).storage.createShard(SHARD, RELAXED));
+    await appendFor(200, cluster, acknowledged);
+    expect(lifeOf(own).engine.shards.find(SHARD)?.log.commits.hasUnsynced).toBe(true);
+    await updateReplicationPolicy(cluster.meta, () => ({ replicationFactor: 3 }));
+    for (let ms = 0; ms < 3_000 && !(await isConverted()); ms++) await appendFor(1, cluster, acknowledged);
+    expect(await isConverted()).toBe(true);
+    await appendFor(afterMs, cluster, acknowledged);
+    own.crash('power');
+    await cluster.pass(20_000, () => own.start());
+    await appendFor(200, cluster, acknowledged);
+    own.crash('power');
+    await cluster.pass(20_000, () => {});
+    const found = await readAll(cluster);
+    expect(acknowledged.filter((record) => !found.has(record))).toEqual([]);
+  },
+);
 
 it('a damaged shard that only this node can continue also stays there', async () => {
   const cluster = new SimulatedNodes({ segmentBytes: 16_384 });

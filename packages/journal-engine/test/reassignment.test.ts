@@ -129,13 +129,14 @@ it('repairs a damaged replica before it deletes the intact ones', async () => {
   await cluster.expectAvailable();
 });
 
-it('replicates unreplicated shards without a restart, except relaxed ones', async () => {
+it('replicates unreplicated shards without a restart, including relaxed ones', async () => {
   const cluster = await Cluster.filled(3, 3, { replicationFactor: 1 });
   const durability = { kind: 'relaxed', ms: 100, bytes: 1024 * 1024 } as const;
   await cluster.pass(100, () => lifeOf(cluster.nodes[0]).storage.createShard('r', { cleanup: 'keep', durability }));
   await cluster.request({ replicationFactor: 3 });
   await cluster.complete();
-  expect(await cluster.progress()).toMatchObject({ unreplicatedShards: 1 });
+  expect(await cluster.progress()).toMatchObject({ unreplicatedShards: 0 });
+  expect(await cluster.replicaCounts()).toEqual([3]);
   cluster.nodes[0].crash('power');
   await cluster.expectAvailable();
 });

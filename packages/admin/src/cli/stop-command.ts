@@ -25,7 +25,7 @@ interface LocalServer {
   readonly dataPath: string;
 }
 
-type StopContext = Pick<CommandContext, 'client' | 'load' | 'print' | 'result' | 'stop' | 'auditOffline'>;
+type StopContext = Pick<CommandContext, 'client' | 'load' | 'print' | 'warn' | 'result' | 'stop' | 'auditOffline'>;
 
 /** Errors: USAGE if the server runs elsewhere; NO_ANSWER; NOT_SAFE; STOP_DEADLINE; INTERRUPTED. */
 export async function stopCommand(
@@ -59,7 +59,7 @@ interface StopOptions {
 
 /** A signal also stops a server that is stalled, has no quorum or runs an earlier version. */
 async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContext): Promise<undefined> {
-  const { print, result, stop, auditOffline } = context;
+  const { print, warn, result, stop, auditOffline } = context;
   const loaded = context.load();
   const { config } = loaded;
   const signal = async (server: LocalServer | undefined): Promise<undefined> => {
@@ -84,20 +84,26 @@ async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContex
   const server = await findServer(loaded);
   if (server === undefined || !whenSafe) return signal(server);
   const safely = (await import('./stop-when-replicated.js')).whenSafe;
-  const signalCurrent = async () => signal(await findServer(loaded)); // it may have restarted since
+  const signalCurrent = async (warnings: readonly string[]) => {
+    warn({ warnings });
+    return signal(await findServer(loaded)); // it may have restarted since
+  };
   return safely(loaded, print, signalCurrent, identityOf(server.dataPath)?.node_id);
 }
 
 async function stopRemote(
   { whenSafe, onAsked }: StopOptions,
-  { client, print, result, stop }: StopContext,
+  { client, print, warn, result, stop }: StopContext,
 ): Promise<undefined> {
   const { stopNode } = await import('../operations/node-lifecycle.js');
   const { untilSafe } = await import('./stop-when-replicated.js');
   const { node: nodeId, pid } = await client.status();
   let deadlineSeconds = 0;
   await untilSafe(async () => {
-    if (!stop.aborted) ({ deadlineSeconds } = await client.call(stopNode, { nodeId, whenSafe }));
+    if (stop.aborted) return;
+    const response = await client.call(stopNode, { nodeId, whenSafe });
+    warn(response);
+    deadlineSeconds = response.deadlineSeconds;
   }, print);
   onAsked(`node ${nodeId}`);
   print(`stopping node ${nodeId} …`);

@@ -6,12 +6,16 @@ import {
   type ReplicationPolicy,
   readClusterState,
   reassignmentProgress,
+  relaxedShardNode,
   updateReplicationPolicy,
 } from '@robustmq/journal-engine/client';
+import { listNodes as listRegisteredNodes } from '@robustmq/node-runtime';
+import { nodeStateOf } from '@robustmq/roles';
 import { formatByteSize, GiB, KiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
 import { Reassignment, ReassignmentPreview, StartedReassignment } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { nodeCalls } from './cluster-access.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict } from './operation-error.js';
 
@@ -36,6 +40,11 @@ const FactorChange = z.strictObject({
   bytesPerSecond,
 });
 
+interface ObservedState extends ClusterState {
+  /** The nodes that have an unreplicated relaxed shard, and whose release does not replicate it. */
+  readonly nodesKeepingRelaxed: readonly number[];
+}
+
 /** A change that has passed its checks. */
 interface Plan {
   /** The fields to set. Undefined if the change cannot have any effect. */
@@ -51,7 +60,7 @@ export const getReassignment = defineOperation({
   role: 'view',
   needs: 'metadata',
   output: Reassignment,
-  run: async (_, { meta }) => planOf(await readClusterState(await meta()), undefined).reassignment,
+  run: async (_, context) => planOf(await readState(context), undefined).reassignment,
 });
 
 export const setReplicationFactor = defineOperation({
@@ -130,9 +139,24 @@ function merged(policy: ReplicationPolicy, update: ReplicationPolicy = {}): Repl
   return { ...policy, ...update, bytesPerSecond: update.bytesPerSecond ?? policy.bytesPerSecond };
 }
 
+/** A node that does not respond counts as upgraded, so that its shards remain pending. */
+async function readState(context: Context<'metadata'>): Promise<ObservedState> {
+  const meta = await context.meta();
+  const state = await readClusterState(meta);
+  const holders = state.shards.flatMap(({ record }) => relaxedShardNode(record, state) ?? []);
+  if (holders.length === 0) return { ...state, nodesKeepingRelaxed: [] };
+  const calls = await nodeCalls(context);
+  const asked = (await listRegisteredNodes(meta)).map(async ({ nodeId, addresses: { grpc } }) => {
+    if (grpc === undefined || !holders.includes(nodeId)) return [];
+    const summary = await calls.broker(grpc, nodeId, { skipHealthChecks: true }).catch(() => undefined);
+    return summary && !nodeStateOf(summary).replicatesRelaxedShards ? [nodeId] : [];
+  });
+  return { ...state, nodesKeepingRelaxed: (await Promise.all(asked)).flat() };
+}
+
 /** Errors: CONFLICT. */
-async function readChangeableState({ meta }: Context<'metadata'>): Promise<ClusterState> {
-  const state = await readClusterState(await meta());
+async function readChangeableState(context: Context<'metadata'>): Promise<ObservedState> {
+  const state = await readState(context);
   if (state.nodes.length === 0)
     throw conflict('No node runs the journal.', 'With another storage.type, configure replication in that backend.');
   const outdated = idsOf(state.nodes.filter(({ isOutdated }) => isOutdated));
@@ -145,7 +169,7 @@ async function readChangeableState({ meta }: Context<'metadata'>): Promise<Clust
 }
 
 /** Errors: CONFLICT. */
-function planFactor(state: ClusterState, change: z.infer<typeof FactorChange>): Plan {
+function planFactor(state: ObservedState, change: z.infer<typeof FactorChange>): Plan {
   const from = factorOf(state);
   const to = change.replicationFactor;
   const usable = idsOf(
@@ -174,7 +198,7 @@ function planFactor(state: ClusterState, change: z.infer<typeof FactorChange>): 
 }
 
 /** Errors: CONFLICT. */
-function planRebalance(state: ClusterState, rate: Pick<ReplicationPolicy, 'bytesPerSecond'>): Plan {
+function planRebalance(state: ObservedState, rate: Pick<ReplicationPolicy, 'bytesPerSecond'>): Plan {
   const serving = idsOf(state.nodes.filter(({ mode }) => mode === 'serves'));
   if (serving.length < 2) return planOf(state, undefined);
   const online = idsOf(state.nodes.filter(({ standing }) => standing === 'live'));
@@ -184,9 +208,9 @@ function planRebalance(state: ClusterState, rate: Pick<ReplicationPolicy, 'bytes
   return planOf(state, { ...rate, rebalance: true });
 }
 
-function planOf(current: ClusterState, update: ReplicationPolicy | undefined): Plan {
+function planOf(current: ObservedState, update: ReplicationPolicy | undefined): Plan {
   const state = { ...current, policy: merged(current.policy, update) };
-  const progress = reassignmentProgress(state);
+  const progress = reassignmentProgress(state, state.nodesKeepingRelaxed);
   const { isComplete: done, unreplicatedShards } = progress;
   const status: Omit<Reassignment, 'message'> = {
     done,
@@ -206,9 +230,14 @@ function planOf(current: ClusterState, update: ReplicationPolicy | undefined): P
       plannedSizeBytes: progress.plannedBytesByNode.get(nodeId) ?? 0,
     })),
   };
-  const warning = `${plural(unreplicatedShards, 'shard')} will stay unreplicated and in place. A factor above 1 replicates all shards except the streams with store = "relaxed" that were created with factor 1.`;
+  const kept = state.nodesKeepingRelaxed;
+  const upgrade = `Upgrade ${listNodes(kept)}: up to 0.13.0, a node does not replicate its streams with store = "relaxed".`;
+  const remedy = kept.length > 0 ? upgrade : 'A factor above 1 replicates all shards.';
+  const warning = `${plural(unreplicatedShards, 'shard')} will stay unreplicated and in place. ${remedy}`;
+  const isIncomplete = done && kept.length > 0 && status.replicationFactor > 1;
+  const message = isIncomplete ? `Nothing is pending, but ${warning}` : describeWork(status);
   const warnings = update && unreplicatedShards > 0 ? [warning] : [];
-  return { update, warnings, reassignment: { message: describeWork(status), ...status } };
+  return { update, warnings, reassignment: { message, ...status } };
 }
 
 function describeWork(status: Omit<Reassignment, 'message'>): string {

@@ -219,6 +219,11 @@ export function isReplicated({ replication = 1, writer }: Pick<ShardRecord, 'rep
   return replication > 1 || writer !== undefined;
 }
 
+/** Whether the shard acknowledges records before they are durable. A replicated shard never does. */
+export function isRelaxed(record: Pick<ShardRecord, 'config' | 'replication'>): boolean {
+  return record.config.durability?.kind === 'relaxed' && !isReplicated(record);
+}
+
 /** A disk that an operator has declared permanently lost. */
 export interface GivenUpDisk {
   readonly node: number;

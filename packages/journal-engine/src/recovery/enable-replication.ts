@@ -14,6 +14,7 @@ import { ackQuorum } from '../model/quorum.js';
 import { countNodes } from '../model/replica-placement.js';
 import type { JournalMetadataStore, LoadedRegistry, ShardChange } from '../registry/journal-metadata-store.js';
 import { NodeListCache } from '../registry/node-list-cache.js';
+import { withoutReservation } from '../shard/offset-reservation.js';
 import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import type { RecoveredShard } from './recover-shards.js';
 
@@ -33,14 +34,10 @@ export interface StartedShards {
   readonly loaded: LoadedRegistry;
 }
 
-/**
- * Two kinds of shards stay unreplicated:
- *   - Relaxed shards, because their durability is defined for one disk.
- *   - Corrupt shards, because only this node can continue them.
- */
-export function canBeReplicated({ config, segments }: Pick<ShardLogState, 'config' | 'segments'>): boolean {
+/** A corrupt shard stays unreplicated, because only this node can continue it. */
+export function canBeReplicated({ segments }: Pick<ShardLogState, 'segments'>): boolean {
   const last = segments.at(-2); // the segment before the open one
-  return config.durability?.kind !== 'relaxed' && (last === undefined || last.corrupt.length === 0);
+  return last === undefined || last.corrupt.length === 0;
 }
 
 /** Does nothing if too few peers are live, because a replicated shard needs a quorum to accept appends. */
@@ -70,5 +67,5 @@ function changeOf(
 ): ShardChange {
   // The epoch is unique to this startup.
   const writer = { node: replica.node, token: `${replica.incarnation}/shared/${from.record.epoch}` };
-  return { from, to: { ...from.record, replication, writer }, put: [], drop: [], tombstones: [] };
+  return { from, to: { ...withoutReservation(from.record), replication, writer }, put: [], drop: [], tombstones: [] };
 }

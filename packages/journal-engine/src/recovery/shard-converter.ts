@@ -4,6 +4,7 @@
 //   - One transaction closes the shard's segments, opens an empty one and names this node as the writer. The shard still
 //     has factor 1. A normal takeover reopens it, also after a crash, and its writer then adopts the cluster's factor.
 //   - The shard stays open but fenced until the outcome is known, so that checkpoints keep recording its durable ends.
+//   - A relaxed shard is synced after it is fenced, because the transaction records its committed end as durable.
 
 import { StoredProducers } from '../batch/producer-table.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
@@ -13,6 +14,7 @@ import type { JournalMetadataStore, RegisteredShard } from '../registry/journal-
 import { LocalReplica } from '../replica/local-replica.js';
 import { closedRecord } from '../segment/closed-segment-metadata.js';
 import { Segment } from '../segment/segment.js';
+import { withoutReservation } from '../shard/offset-reservation.js';
 import type { OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import { canBeReplicated } from './enable-replication.js';
@@ -35,7 +37,7 @@ export class ShardConverter {
     this.#deps = deps;
   }
 
-  /** Converts the shards one at a time. Throws metadata errors; the next call resumes the work. */
+  /** Converts the shards one at a time. Throws metadata and disk errors; the next call resumes the work. */
   async run(replicationFactor: number): Promise<void> {
     const { shards, isStopped } = this.#deps;
     for (const handle of shards.all()) {
@@ -51,6 +53,7 @@ export class ShardConverter {
     log.fence(new JournalError('UNAVAILABLE', `shard ${log.id} is becoming replicated`));
     disk.writer.makeBatches();
     await log.settled();
+    await log.commits.settleUnsynced();
     await registration.exclusively(async () => {
       const found = await registry.findShard(log.id);
       if (log.isDeleted || found?.record.uid !== log.uid) return;
@@ -73,7 +76,12 @@ export class ShardConverter {
     const epoch = from.record.epoch + 1;
     return await registry.change({
       from,
-      to: { ...from.record, epoch, replication: 1, writer: { node: replica.node, token: newToken() } },
+      to: {
+        ...withoutReservation(from.record),
+        epoch,
+        replication: 1,
+        writer: { node: replica.node, token: newToken() },
+      },
       put: [...closed, { epoch, state: 'open', base: log.committedEnd, generation: 0, replicas: [replica] }],
       drop: unfinished.filter((record) => !closed.some((one) => one.epoch === record.epoch)),
       tombstones: [],
@@ -91,6 +99,6 @@ export class ShardConverter {
 }
 
 function isConvertible({ log, disk }: ShardHandle): boolean {
-  if (log.isReplicated || log.isFenced || log.commits.hasUnsynced) return false;
+  if (log.isReplicated || log.isFenced) return false;
   return disk.state.status.kind === 'writable' && canBeReplicated(log);
 }

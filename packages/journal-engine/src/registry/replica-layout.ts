@@ -1,7 +1,7 @@
 // Reads which disks hold the segments of all shards.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { isReplicated, type Replica } from '../model/meta-records.js';
+import { isRelaxed, isReplicated, type Replica } from '../model/meta-records.js';
 import type { JournalDisks } from '../model/replica-count.js';
 import { readIncomplete } from './disk-progress-store.js';
 import { JournalMetadataStore } from './journal-metadata-store.js';
@@ -19,7 +19,7 @@ export interface ReplicaSet {
   readonly votes?: 'all' | undefined;
   /** Whether the replicas can move to other nodes. Those of an unreplicated shard cannot. */
   readonly isMovable: boolean;
-  /** Set for unreplicated shards with relaxed durability, which never get a second replica. */
+  /** Set for unreplicated shards with relaxed durability. Up to 0.13.0, their node does not replicate them. */
   readonly isRelaxed: boolean;
   readonly shards: ReadonlySet<string>;
   readonly segments: number;
@@ -41,16 +41,15 @@ export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout
   const isIncomplete = await readIncomplete(meta);
   const sets = new Map<string, ReplicaSet & { readonly shards: Set<string>; segments: number }>();
   for (const { record } of shards) {
-    const { replication: replicationFactor = 1, config } = record;
+    const { replication: replicationFactor = 1 } = record;
     const isMovable = isReplicated(record);
-    const isRelaxed = !isMovable && config.durability?.kind === 'relaxed';
     for (const { replicas: listed, epoch, votes, tier, state: stored } of segments.get(record.uid) ?? []) {
       if (listed.length === 0 || tier !== undefined) continue;
       const state = stored === 'closed' ? 'closed' : 'open';
       const replicas = withoutIncomplete(listed, (disk) => isIncomplete(disk, record.uid, epoch));
       const names = replicas.map(({ node, incarnation }) => `${node}/${incarnation}`).sort();
-      const key = [replicationFactor, state, votes, isMovable, isRelaxed, ...names].join();
-      const rules = { replicationFactor, state, votes, isMovable, isRelaxed } as const;
+      const key = [replicationFactor, state, votes, isMovable, isRelaxed(record), ...names].join();
+      const rules = { replicationFactor, state, votes, isMovable, isRelaxed: isRelaxed(record) } as const;
       const set = sets.get(key) ?? { ...rules, replicas, shards: new Set<string>(), segments: 0 };
       set.shards.add(record.name);
       set.segments++;

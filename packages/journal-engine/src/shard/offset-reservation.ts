@@ -4,14 +4,13 @@
 // The shard record reserves a number of offsets beyond the durable end, before the first relaxed append. Recovery skips
 // them, unless a graceful shutdown has released the reservation.
 
-import { isReplicated, type ShardRecord } from '../model/meta-records.js';
+import { isRelaxed, type ShardRecord } from '../model/meta-records.js';
 import type { ShardHandle } from './open-shard-handles.js';
 import { UNSYNCED_OFFSETS_MAX } from './unsynced-batches.js';
 
 /** Adds the reservation if the shard needs one. A shard that has become strict keeps it until the next startup. */
 export function withReservation<Shard extends Omit<ShardRecord, 'uid'>>(record: Shard): Shard {
-  const isRelaxed = record.config.durability?.kind === 'relaxed' && !isReplicated(record);
-  return isRelaxed ? { ...record, reservedOffsets: UNSYNCED_OFFSETS_MAX } : record;
+  return isRelaxed(record) ? { ...record, reservedOffsets: UNSYNCED_OFFSETS_MAX } : record;
 }
 
 export function withoutReservation({ reservedOffsets, ...record }: ShardRecord): ShardRecord {

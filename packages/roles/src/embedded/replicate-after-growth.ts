@@ -20,11 +20,8 @@ export async function replicateAfterGrowth(
   const { replication_factor: replicationFactor } = config.journal;
   const attempt = async (): Promise<'done' | 'waiting'> => {
     const { sets, disks, targetFactor: policyFactor } = await readReplicaLayout(meta);
-    // `isMovable` is false for an unreplicated shard, whose only copy cannot move to another node. Shards with relaxed
-    // durability are meant to have only one copy.
-    const hasUnreplicated = sets.some(
-      (set) => !set.isMovable && !set.isRelaxed && set.replicas[0]?.node === config.node_id,
-    );
+    // `isMovable` is false for an unreplicated shard, whose only copy cannot move to another node.
+    const hasUnreplicated = sets.some((set) => !set.isMovable && set.replicas[0]?.node === config.node_id);
     // If the cluster's replication policy already has a factor, there is nothing left to set.
     if (policyFactor !== undefined || !hasUnreplicated) return 'done';
     const live = new Set(disks.filter(({ standing }) => standing === 'live').map(({ replica }) => replica.node));

@@ -24,7 +24,8 @@ type Shape = Partial<
     | 'full'
     | 'zones'
     | 'lowOnMemory'
-    | 'metaFull',
+    | 'metaFull'
+    | 'outdated',
     string
   >
 > & {
@@ -41,6 +42,7 @@ function cluster(shape: Shape): ClusterTopology {
   const stored = storedTopology(shape);
   const stateOf = (id: string): NodeState => ({
     phase: 'running',
+    replicatesRelaxedShards: !shape.outdated?.includes(id) || undefined,
     acceptsClients: !shape.lowOnMemory?.includes(id),
     memoryPressure: shape.lowOnMemory?.includes(id) ? 'critical' : 'normal',
     disks: [{ role: 'meta', directory: '/', status: shape.metaFull?.includes(id) ? 'readOnly' : 'writable' }],
@@ -115,7 +117,11 @@ it.each<[Shape, RegExp]>([
   [{ closed: '1' }, /no node failure, limited by message replicas/],
   [{ brokers: '4' }, /no node failure, limited by brokers.*Add a broker/],
   [{ open: '3', down: '3' }, /outage: the messages of 1 shard are unavailable/],
-  [{ open: '3', isRelaxed: true }, /1 node failure, limited by metadata voters\.$/],
+  [{ open: '3', isRelaxed: true }, /no node failure, limited by message replicas\. Messages .*factor 3$/],
+  [
+    { open: '3', isRelaxed: true, outdated: '123' },
+    /no node failure.*replicas\. Persistent .* Upgrade node 3, [^.]*\.$/,
+  ],
   [{ voters: '', brokers: '123' }, /2 node failures, limited by brokers/],
   [{ zones: 'ab' }, /Set the zone of node 3/],
 ])('the fault tolerance of %j is %s', (shape, expected) => {
@@ -156,8 +162,10 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['decommission', { voters: '1234', lowOnMemory: '1234' }, /^nodes: .*no broker/],
   ['stop', { closed: '1' }, /^time: .*unavailable/],
   ['stop', { closed: '12' }, /^time: .*being copied/],
-  ['stop', { open: '1', isRelaxed: true }, /^safe/],
-  ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*store = "relaxed"/],
+  ['stop', { open: '1', isRelaxed: true }, /^reconfiguration: .*set-replication-factor 3/],
+  ['stop', { open: '1', isRelaxed: true, outdated: '1' }, /^safe/],
+  ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*set-replication-factor 3/],
+  ['removal', { open: '1', isRelaxed: true, outdated: '1' }, /^reconfiguration: .*store = "relaxed".*upgrade it/],
   ['stop', { targetFactor: 3 }, /^safe/],
   ['stop', { targetFactor: 1 }, /^time: .*lowered to 1/],
   ['removal', { targetFactor: 1, open: '2', closed: '123' }, /^time: .*lowered to 1/],
@@ -192,6 +200,13 @@ describe('the monitor', () => {
     });
     return { clock, source, monitor };
   }
+
+  it.each([true, false])('fails no health check while the node of a relaxed shard is down: %s', async (isRelaxed) => {
+    const { source, monitor } = monitored();
+    source.read = async () => storedTopology({ open: '3', down: '3', isRelaxed });
+    expect((await monitor.report())?.message).toContain('outage');
+    expect(monitor.unavailableMessages === undefined).toBe(isRelaxed);
+  });
 
   it('marks an earlier result as stale, and promises nothing without a leader', async () => {
     const { clock, source, monitor } = monitored();

@@ -11,6 +11,7 @@ import {
   outagesWithout,
   quorumOf,
 } from './outages.js';
+import { relaxedShardWarnings, withoutKeptShards } from './relaxed-shards.js';
 
 export interface FaultTolerance {
   /** How many nodes may fail at once, whichever nodes they are. */
@@ -149,7 +150,7 @@ function toleranceOfMessages(topology: ClusterTopology): number {
     disks,
   );
   let least = disks.length;
-  for (const set of sets.filter(({ isRelaxed }) => !isRelaxed)) {
+  for (const set of sets) {
     const only = { journal: { ...topology.journal, sets: [set] } };
     for (const order of [liveNodesOf(set.replicas, disks), ...(set.state === 'open' ? [withSpace] : [])])
       least = Math.min(least, survivedFailures(only, order.slice(0, Math.max(0, least))));
@@ -173,10 +174,15 @@ function recommendationsFor(topology: ClusterTopology, components: readonly Comp
   const online = topology.nodes.filter(({ isOnline }) => isOnline);
   const withoutZone = online.filter(({ zone }) => zone === undefined).map(({ id }) => id);
   const repairs = repairAdvice(topology);
-  const found: Recommendation[] = [...repairs, ...drainingNodes(topology.journal).map(drainAdvice)].map((message) => ({
+  const found: Recommendation[] = [
+    ...repairs,
+    ...relaxedShardWarnings(topology),
+    ...drainingNodes(topology.journal).map(drainAdvice),
+  ].map((message) => ({
     message,
   }));
-  if (metadata !== undefined && (messages ?? metadata) < metadata) found.push(...replicationAdvice(topology));
+  if (metadata !== undefined && (messages ?? metadata) < metadata)
+    found.push(...replicationAdvice(withoutKeptShards(topology)));
   if (metadata !== undefined && (brokers ?? metadata) < metadata && repairs.length === 0)
     found.push({ message: 'The brokers tolerate fewer failures than the metadata. Add a broker.' });
   if (withoutZone.length > 0 && withoutZone.length < online.length)
@@ -199,9 +205,9 @@ function replicationAdvice({ metadata, journal }: ClusterTopology): Recommendati
   return [{ message, command: replicationFactorCommand(wanted) }];
 }
 
-/** Undefined if the journal stores nothing that is meant to be replicated. */
+/** Undefined if the journal stores nothing. */
 export function lowestReplicationFactor({ sets }: ReplicaLayout): number | undefined {
-  const factors = new Set(sets.flatMap(({ isRelaxed, replicationFactor }) => (isRelaxed ? [] : replicationFactor)));
+  const factors = new Set(sets.map(({ replicationFactor }) => replicationFactor));
   return factors.size === 0 ? undefined : Math.min(...factors);
 }
 

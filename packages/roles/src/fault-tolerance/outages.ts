@@ -141,10 +141,7 @@ function possibleWriters({ disks }: ReplicaLayout, journalNodes: readonly number
 }
 
 function messageOutage(journal: ReplicaLayout, departure: Departure): Outage | undefined {
-  // A replica set is the segments that are on the same disks. A stream with relaxed durability is meant to depend on
-  // one disk, so it only matters if that disk leaves for good.
-  const replicaSets = journal.sets.filter(({ isRelaxed }) => !isRelaxed || departure.kind === 'removal');
-  const shards = unavailableShards({ ...journal, sets: replicaSets }, departure);
+  const shards = unavailableShards(journal, departure);
   return shards.unreadable.length + shards.unwritable.length > 0 ? { component: 'messages', ...shards } : undefined;
 }
 

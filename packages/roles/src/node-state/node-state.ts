@@ -32,6 +32,8 @@ export const NodeState = z.object({
   settingDigests: z.string().optional(),
   /** Whether the broker writes a SettingsRecord, which 0.7.0 does not. Sent with the digests. */
   recordsSettings: z.boolean().optional(),
+  /** Whether the node replicates its relaxed shards like the others, which 0.13.0 does not. */
+  replicatesRelaxedShards: z.boolean().optional(),
 });
 export type NodeState = z.infer<typeof NodeState>;
 

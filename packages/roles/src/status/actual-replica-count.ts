@@ -67,7 +67,6 @@ interface StoredShard {
   readonly uid: number;
   readonly epoch: number;
   readonly replication?: number;
-  readonly config?: { readonly durability?: { readonly kind: string } };
 }
 
 interface StoredNode {
@@ -131,7 +130,7 @@ export async function countReplicas(
   const shards = await meta.range({ prefix: `${JOURNAL_KEYS.shards}mqtt/` }, { signal, limit: SHARDS_MAX });
   const stored = shards.kvs.map(({ value }) => read<StoredShard>(value));
   const counts = await Promise.all(
-    stored.filter(isReplicated).map(async ({ uid, epoch, replication = 1 }) => {
+    stored.map(async ({ uid, epoch, replication = 1 }) => {
       const after = JOURNAL_KEYS.segment(uid, Math.max(0, epoch - RECENT_EPOCHS));
       const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.segmentsOf(uid) }, { signal, after });
       const replicas = kvs.map((segment) => liveReplicas(segment.value, nodes)).at(-1);
@@ -167,13 +166,6 @@ function replicaNodes(live: readonly KeyValue[], known: readonly KeyValue[]): re
 
 /** Parses a record that the journal wrote, without validation. */
 const read = <Stored>(value: Buffer): Stored => JSON.parse(value.toString());
-
-/**
- * A stream with relaxed durability stays unreplicated if it was created on a single-node journal. Such a stream
- * guarantees only one disk.
- */
-const isReplicated = ({ replication, config }: StoredShard): boolean =>
-  replication !== undefined || config?.durability?.kind !== 'relaxed';
 
 function liveReplicas(segment: Buffer, nodes: readonly number[]): number {
   // see records.ts in the journal

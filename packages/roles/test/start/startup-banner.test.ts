@@ -118,8 +118,6 @@ describe('The replicas of messages', () => {
       const segment = `journal/segments/${String(uid).padStart(10, '0')}/${'7'.padStart(10, '0')}`;
       await put(meta, segment, { replicas: nodes.map((node) => ({ node, incarnation: 'x' })) });
     }
-    const relaxed = { uid: 3, epoch: 7, config: { durability: { kind: 'relaxed' } } };
-    await put(meta, 'journal/shards/mqtt/default/streams/3', relaxed); // stays on the formerly standalone node
     expect(await count()).toEqual({ least: 2, planned: 3, nodes: [1, 2, 3] }); // node 4 is gone
     await put(meta, 'journal/nodes/3', { incarnation: 'x', mode: 'drains' });
     expect(await count()).toEqual({ least: 1, planned: 3, nodes: [1, 2] });
