@@ -10,10 +10,10 @@ const authorize = async (_client, topic) => (topic === 'denied/by-hook' ? 'deny'
 const log = [];
 const record = (line) => log.push(line);
 const broker = await createClusterBroker({
+  engine: { streams: ['orders orders/#'] },
   ...JSON.parse(process.argv[2]),
   port: 0,
   auth: { anonymous: 'everywhere' },
-  engine: { streams: ['orders orders/#'] },
   hooks: { authorizer: { mayPublish: authorize, maySubscribe: authorize } },
   logger: { info: record, warn: record, error: record },
 });

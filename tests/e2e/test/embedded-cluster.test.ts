@@ -175,7 +175,10 @@ it('lets each process exit by itself after close(), even beside a paused peer or
 it('grows from one instance to three, which can then do without the first', async () => {
   const member = (id: number, changes: object) => start(id, { directory: join(root, `grown-${id}`), ...changes });
   const login = { username: 'meter', password: 'a password' };
-  one = await member(1, { peers: { 1: peers[1] } });
+  // The relaxed stream is removed when the cluster grows, but its shard must be replicated too.
+  const engine = { streams: ['orders orders/#', 'debug store=relaxed debug/#'] };
+  one = await member(1, { peers: { 1: peers[1] }, engine });
+  expect(await publish(one, 'debug/1')).toHaveLength(20);
   await subscribeOffline(one, 'archive', 'jobs');
   await one.call('declare');
   await one.call('addUser', login);
