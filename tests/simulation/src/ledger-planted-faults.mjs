@@ -122,6 +122,6 @@ export const LEDGER_PLANTED_FAULTS = [
     what: 'the messages that a suspended subscription misses are not recorded',
     violations: [vanished('suspend')],
     file: `${BROKER}/sessions/delivery/send-publish.ts`,
-    changes: [['isOwed && port.isSuspended?.(message.topicName)', 'false']],
+    changes: [['assignment === undefined && port.isSuspended?.(message.topicName)', 'false']],
   },
 ];
