@@ -192,6 +192,7 @@ export function createSessionComponents(
     permissions,
     stats,
     quotas: deps.quotas,
+    hasPendingWrites: (clientId) => pendingWrites.has(clientId),
     onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
   });
   // Applies an operator's rewind, or completes an interrupted one.

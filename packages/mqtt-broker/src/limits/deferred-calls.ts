@@ -46,17 +46,23 @@ export class DeferredCalls {
     return this.#waiting.length === 0;
   }
 
-  /** Starts the waiting calls, if that is possible now. Returns whether a new call can start too. */
-  catchUp(): boolean {
-    if (this.isInHook) return false;
-    if (!this.#isOccupied && !this.isEmpty) this.#startWaiting();
-    return this.isEmpty;
+  /** Whether a new call has nothing to wait for. */
+  get isClear(): boolean {
+    return !this.isInHook && this.isEmpty;
   }
 
-  /** Starts the call now if it may, and otherwise after the current dispatch and the waiting calls. */
+  /** Starts the waiting calls, if that is possible now. */
+  catchUp(): void {
+    if (!this.isInHook && !this.#isOccupied) this.#startWaiting();
+  }
+
+  /** Starts the call as soon as it may. It queues first, so that it precedes the calls that the waiting ones cause. */
   run(call: () => void): void {
-    if (this.catchUp()) call();
-    else this.defer(call);
+    if (this.isClear) call();
+    else {
+      this.defer(call);
+      this.catchUp();
+    }
   }
 
   /** The call must not throw. */

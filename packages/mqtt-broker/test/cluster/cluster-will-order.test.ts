@@ -153,6 +153,19 @@ describe.each([
     expect(watcher.payloads).toEqual(['own']);
   });
 
+  it.each([false, true])('is not held back by them if its will needs no record, with retain %s', async (retain) => {
+    const dashboard = await cluster.connect(a, { clientId: 'dashboard' });
+    dashboard.subscribe('live');
+    const first = await cluster.connect(a, { ...device, will: { ...will('offline'), topicName: 'live', retain } });
+    const other = await cluster.connect(a, { clientId: 'other' });
+    await pass(1);
+    stall(20_000, '/message');
+    other.publish('wills', 'stalled', { qos: 1 });
+    await cluster.during(first.drop());
+    expect(await tryToMove()).toBeDefined();
+    expect([dashboard.payloads, watcher.payloads]).toEqual([['offline'], []]);
+  });
+
   it.each(['recovers', 'crashes'])('that is refused and never returns has its will if the broker %s', async (end) => {
     await dropDuringStall(end === 'crashes' ? 600_000 : 12_000);
     expect(await tryToMove()).toBeUndefined();

@@ -90,6 +90,7 @@ beforeEach(() => {
       onLeaving: () => {},
       onDetached: async () => call('detached')(),
       onEnded: step('deleted', 'cleanup'),
+      onUnlinked: () => {},
       onReleased: (_: Session, peers: string) => calls.push(`released, ${peers}`),
     },
     wills,

@@ -102,7 +102,7 @@ interface SessionLifecycleDeps extends SessionExpiryDeps {
   readonly logger: Logger;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'tickets' | 'mayBeEvicted'>;
   readonly registry: SessionRegistry;
-  readonly routing: Pick<SessionRouting, 'onLeaving' | 'onDetached' | 'onEnded' | 'onReleased'>;
+  readonly routing: Pick<SessionRouting, 'onLeaving' | 'onUnlinked' | 'onDetached' | 'onEnded' | 'onReleased'>;
   readonly wills: WillPublisher;
   /** Undefined while presence is off. */
   readonly presence?: PresenceReporter | undefined;
@@ -433,7 +433,7 @@ export class SessionLifecycle {
   async #leaveWill(link: LinkToClient, reason: DetachReason): Promise<void> {
     if (link.session.link !== link) return; // already taken over
     this.#dropLink(link, reason);
-    await this.#deps.routing.onDetached(link.session, link);
+    await this.#deps.routing.onDetached(link.session);
   }
 
   #dropLink(link: LinkToClient, reason: DetachReason): void {
@@ -441,6 +441,7 @@ export class SessionLifecycle {
     this.#move(session, 'disconnect');
     link.retire();
     session.link = undefined;
+    this.#deps.routing.onUnlinked(link);
     this.#deps.presence?.disconnected(session.clientId, reason);
     this.online--;
     session.delivery.detach();
@@ -479,7 +480,7 @@ export class SessionLifecycle {
       await this.#expire(session, link);
       return;
     }
-    await this.#deps.routing.onDetached(session, link);
+    await this.#deps.routing.onDetached(session);
     session.offlineSinceMs = this.#deps.clock.wallTime();
     await this.#setTimers(session, 0);
   }
@@ -708,11 +709,11 @@ export class SessionLifecycle {
     const will = session.will && (await this.#wills.publish(session, () => this.#onWillDone(session)));
     const awaits = will === 'waits' || session.lateWills !== undefined ? 'will' : await this.#deleteRecord(session);
     if (awaits === 'nothing') {
-      await this.#erase(session, link, 'sessionExpired');
+      await this.#erase(session, 'sessionExpired');
       return;
     }
     if (session.lifetime === 'transient') session.delivery.end();
-    if (link !== undefined) await this.#deps.routing.onDetached(session, link);
+    if (link !== undefined) await this.#deps.routing.onDetached(session);
     if (!isOver(session)) this.#elapsedSeconds.set(session, session.expirySeconds);
     session.expirySeconds = 0; // so that it is also expired after a restart
     this.#markOffline(session, 0);
@@ -749,7 +750,7 @@ export class SessionLifecycle {
         void this.#writeRecord(session); // its will, and perhaps its connection, is gone
         throw error;
       });
-    if (session.phase !== 'ended') await this.#erase(session, undefined, cause);
+    if (session.phase !== 'ended') await this.#erase(session, cause);
   }
 
   #recordDiscards(session: Session, cause: DiscardCause): void {
@@ -762,12 +763,12 @@ export class SessionLifecycle {
   }
 
   /** Removes a session and deletes its remaining stored state. */
-  async #erase(session: Session, link: LinkToClient | undefined, cause: DiscardCause): Promise<void> {
+  async #erase(session: Session, cause: DiscardCause): Promise<void> {
     this.#recordDiscards(session, cause);
     this.#move(session, 'delete');
     session.delivery.end();
     try {
-      const removed = this.#deps.routing.onEnded(session, link);
+      const removed = this.#deps.routing.onEnded(session);
       if (removed !== undefined) await removed;
     } catch (error) {
       const { clientId } = session;

@@ -79,18 +79,18 @@ export class SessionRouting {
   }
 
   /** Called when a session outlives its connection. Commits its cursors. */
-  async onDetached(session: Session, link: LinkToClient): Promise<void> {
+  async onDetached(session: Session): Promise<void> {
     assert(session.link === undefined, 'an offline session must have no connection');
     const { index, changedSubscriptions, replays, cursors } = this.#deps;
     index.recordLink(session);
-    this.#recordUnanswered(link);
     this.onLeaving(session);
     void changedSubscriptions.onDisconnected(session);
     if (session.lifetime === 'durable') await replays.commit(session);
     if (session.durable !== undefined) await cursors.commit(session.durable);
   }
 
-  #recordUnanswered(link: LinkToClient): void {
+  /** Called when a connection has left its session, and before its will is published. */
+  onUnlinked(link: LinkToClient): void {
     const stored = link.acks.writesSettled();
     if (stored !== undefined) this.#deps.pendingWrites.add(link.session.clientId, stored);
   }
@@ -99,9 +99,8 @@ export class SessionRouting {
    * Removes an ended session from all indexes and deletes its stored state. Returns undefined if there is nothing to
    * wait for.
    */
-  onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
+  onEnded(session: Session): Promise<void> | undefined {
     assert(session.phase === 'ended', 'only an ended session can be removed');
-    if (link !== undefined) this.#recordUnanswered(link);
     this.#deps.orders.forget(session);
     this.#deps.inboxes.onDisconnected(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)

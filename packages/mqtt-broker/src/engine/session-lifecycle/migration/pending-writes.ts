@@ -49,6 +49,10 @@ export class PendingWrites {
     writes.all = all;
   }
 
+  has(clientId: string): boolean {
+    return this.#clients.get(clientId)?.all !== undefined;
+  }
+
   /** A failed write is tried again, and that must not extend the refusals. */
   #onSettled(clientId: string, writes: ClientWrites): void {
     writes.all = undefined;
