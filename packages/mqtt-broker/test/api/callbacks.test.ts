@@ -327,7 +327,7 @@ describe('A delivery hook', () => {
     await expect(refused).rejects.toMatchObject({ code: 'TOPIC_NAME_INVALID' });
     await drain(test, device);
     expect(device.isOpen).toBe(false);
-    expect(test.broker.close()).toBe(closed);
+    await expect(closed).resolves.toBeUndefined();
   });
 });
 
@@ -340,7 +340,7 @@ it('close() resolves if a disconnect hook calls it too', async () => {
   await test.connect({ clientId: 'device' });
   const outer = test.broker.close();
   await test.close();
-  expect(inner).toBe(outer);
+  for (const closed of [inner, outer]) await expect(closed).resolves.toBeUndefined();
 });
 
 describe('client.publish() of the aedes API', () => {

@@ -40,6 +40,28 @@ it('a drained node accepts clients again when no other node does', async () => {
   await shared[Symbol.asyncDispose]();
 });
 
+it('a drain that has lost its peers for a moment continues', async () => {
+  const clock = new ManualClock();
+  const health = new Health({ checks: [], clock });
+  const context = { stopSignal: new AbortController().signal };
+  const node = { config: loadConfig({}).config, clock, log: nullLogger, health, context } as unknown as Node;
+  const broker = {
+    hasAvailablePeer: true,
+    connectionCount: 2,
+    drain: async () => broker.connectionCount--,
+    close() {},
+  };
+  await using drain = new BrokerDrain(node, broker as unknown as RunningBroker);
+  await drain.follow({ kind: 'drain', durationSeconds: 180 });
+  broker.hasAvailablePeer = false;
+  await clock.advanceAndSettle(0);
+  await clock.advanceAndSettle(1000);
+  expect(broker.connectionCount).toBe(1);
+  broker.hasAvailablePeer = true;
+  await clock.advanceAndSettle(1000);
+  expect([broker.connectionCount, drain.isDrained]).toEqual([0, true]);
+});
+
 describe('The clients of a node move to its peers', () => {
   const setUp = (stopSignal: AbortSignal, set: readonly string[] = []) => {
     const clock = new ManualClock();

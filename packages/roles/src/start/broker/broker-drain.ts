@@ -1,7 +1,7 @@
 // Drains a broker that has peers, before a graceful shutdown or on an operator's command. Clients move to the peers
 // gradually, and each client reconnects only once.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { DrainOptions, RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -50,18 +50,30 @@ export class BrokerDrain implements AsyncDisposable {
     }
     if (!this.#broker.hasAvailablePeer) throw new RuntimeError('USAGE', 'no other node can accept its clients');
     const times = { delayMs: delay * 1000, durationMs: drainSeconds * 1000, serverReference };
-    if (order.kind === 'drain') {
-      health.standBy(`drained: other nodes serve its clients until \`nodes resume ${config.node_id}\``);
-      this.#isDrained = true;
-      this.#peerCheck.abort();
-      this.#peerCheck = new AbortController();
-      void this.#serveWhenNeeded(this.#peerCheck.signal);
+    const report = (error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`);
+    if (order.kind === 'send away') {
+      this.#broker.rebalance(order.count, times).catch(report);
+      return;
     }
-    const spread = order.kind === 'drain' &&
-      order.durationSeconds !== undefined && { durationMs: order.durationSeconds * 1000, clientsPerSecondMin: 0 };
-    const done =
-      order.kind === 'drain' ? this.#broker.drain({ ...times, ...spread }) : this.#broker.rebalance(order.count, times);
-    done.catch((error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`));
+    health.standBy(`drained: other nodes serve its clients until \`nodes resume ${config.node_id}\``);
+    this.#isDrained = true;
+    this.#peerCheck.abort();
+    this.#peerCheck = new AbortController();
+    const { signal } = this.#peerCheck;
+    const { durationSeconds } = order;
+    const spread = durationSeconds !== undefined && { durationMs: durationSeconds * 1000, clientsPerSecondMin: 0 };
+    void this.#serveWhenNeeded(signal);
+    this.#moveClients({ ...times, ...spread }, signal).catch(report);
+  }
+
+  /** A drain stops as soon as no peer accepts clients. It continues if one does again before this node has resumed. */
+  async #moveClients(options: DrainOptions, signal: AbortSignal): Promise<void> {
+    await this.#broker.drain(options);
+    while (this.#broker.connectionCount > 0) {
+      await pause(this.#node.clock, CHECK_INTERVAL_MS, signal);
+      if (signal.aborted) return;
+      if (this.#broker.hasAvailablePeer) await this.#broker.drain(options);
+    }
   }
 
   async #serve(): Promise<void> {
