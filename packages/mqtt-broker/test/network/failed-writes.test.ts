@@ -189,7 +189,7 @@ const cases = ['the server', 'a listener process'].flatMap((place) => PATHS.map(
     await rig.publish(2, 20);
     await until(() => rig.published.length === 2);
     await rig.resetAndFailWrite();
-    await rig.closed(); // the clock stands still
+    await rig.closed(); // without advancing the clock
     expect(rig.published).toEqual([...rig.sent, 'will']);
   });
 
@@ -223,7 +223,7 @@ const cases = ['the server', 'a listener process'].flatMap((place) => PATHS.map(
     await using rig = await start(...at, throttled);
     await rig.fillKernel();
     await rig.resetAndFailWrite();
-    await rig.server.close(); // the clock stands still
+    await rig.server.close(); // without advancing the clock
     expect(rig.server.broker.connectionCount).toBe(0);
   });
 
@@ -251,7 +251,7 @@ const cases = ['the server', 'a listener process'].flatMap((place) => PATHS.map(
     await turns();
     await rig.resetAndFailWrite();
     await rig.server.broker.admin.disconnectClient('device', 'connection');
-    await rig.closed(); // the clock stands still
+    await rig.closed(); // without advancing the clock
     expect(rig.published).toEqual(['message 0', 'message 1', ...(isFarBehind ? ['will'] : [])]);
   });
 });
