@@ -1,4 +1,4 @@
-// Checks that the call paths in ARCHITECTURE.md name existing functions. Every code span in a numbered step must have
+// Checks that docs/contributing/call-paths.md names existing functions. Every code span in a numbered step must have
 // the form `file:function`.
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -28,9 +28,8 @@ function problemsOf(reference: string, base: string | undefined): string[] {
   return declaration.test(read(path)) ? [] : [`${reference}: ${path} declares no such function`];
 }
 
-it('the call paths in ARCHITECTURE.md name existing files and functions', () => {
-  const sections = read('ARCHITECTURE.md').split(/^## /m);
-  const callPaths = (sections.find((text) => text.startsWith('Call paths')) ?? '').split(/^### /m).slice(1);
+it('the call paths name existing files and functions', () => {
+  const callPaths = read('docs/contributing/call-paths.md').split(/^## /m).slice(1);
   expect(callPaths).toHaveLength(6);
   const problems = callPaths.flatMap((text) => {
     const base = /^Paths are in `(.+)`/m.exec(text)?.[1];
