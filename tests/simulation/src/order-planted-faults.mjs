@@ -21,7 +21,7 @@ export const ORDER_PLANTED_FAULTS = [
     from: 1,
     what: 'retained messages do not wait for what was queued before the SUBSCRIBE',
     violations: [MISPLACED_RETAINED, /^\S+ lacks a last value or its marker: .*\bmarker\b/],
-    file: `${BROKER}/publishing/retained/waiting-reads.ts`,
+    file: `${BROKER}/publishing/retained/delivery/waiting-reads.ts`,
     changes: [['this.#delivery.hasSent(read.end)', 'true']],
   },
   {
@@ -30,7 +30,7 @@ export const ORDER_PLANTED_FAULTS = [
     seconds: 1,
     what: 'retained messages wait for queued messages that cannot match their filter',
     violations: [/^the worker \S+ waits for ever, with 0 of \d+ settings/],
-    file: `${BROKER}/publishing/retained/read-waits.ts`,
+    file: `${BROKER}/publishing/retained/delivery/read-prerequisites.ts`,
     changes: [["? 'memory' : 'none'", "? 'memory' : 'queue'"]],
   },
   {
@@ -47,7 +47,7 @@ export const ORDER_PLANTED_FAULTS = [
     from: 1,
     what: 'live messages do not wait for retained ones',
     violations: [MISPLACED_RETAINED],
-    file: `${BROKER}/publishing/retained/held-messages.ts`,
+    file: `${BROKER}/publishing/retained/delivery/held-messages.ts`,
     changes: [['this.#usageWith(entry)', '1']],
   },
   {

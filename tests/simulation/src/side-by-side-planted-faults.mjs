@@ -329,7 +329,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     violations: [/^\S+ got an older retained message behind/],
     from: 4,
     seconds: 1,
-    file: `${BROKER}/publishing/retained/session-order.ts`,
+    file: `${BROKER}/publishing/retained/delivery/session-sequencer.ts`,
     changes: [['if (this.held.add(live)) return true;', '']],
   },
   {

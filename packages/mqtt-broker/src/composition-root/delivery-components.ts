@@ -8,8 +8,8 @@ import { RetainedOnSubscribe } from '../engine/subscribe/retained-on-subscribe.j
 import type { DeletionRecorder } from '../operations/backlog/deletion-recorder.js';
 import { Dispatcher } from '../publishing/publish/dispatcher.js';
 import { InProcessSubscribers } from '../publishing/publish/in-process-subscribers.js';
-import { PagedRetainedDelivery } from '../publishing/retained/paged-retained-delivery.js';
-import { SessionOrders } from '../publishing/retained/session-orders.js';
+import { RetainedReader } from '../publishing/retained/delivery/retained-reader.js';
+import { SequencerRegistry } from '../publishing/retained/delivery/sequencer-registry.js';
 import { UndeliveredRetainedTracker } from '../publishing/retained/undelivered-retained-tracker.js';
 import { InProcessConsumers } from '../publishing/streams/in-process-consumers.js';
 import { ReplaySubscriptions } from '../publishing/streams/replay-subscriptions.js';
@@ -61,8 +61,8 @@ export interface DeliveryComponents {
   readonly needsStream: (shard: number) => boolean;
   readonly streamReader: StreamReader;
   readonly pendingRetained: UndeliveredRetainedTracker;
-  readonly retainedReader: PagedRetainedDelivery;
-  readonly orders: SessionOrders;
+  readonly retainedReader: RetainedReader;
+  readonly sequencers: SequencerRegistry;
   readonly pendingStarts: PendingStarts;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
 }
@@ -202,13 +202,13 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   // Pauses the publisher of a large QoS 0 message.
   const largeMessages = new LargeMessageBackpressure(queueBudget);
   // Makes live messages wait for retained ones. The reader is created below.
-  const orders: SessionOrders = new SessionOrders(
+  const sequencers: SequencerRegistry = new SequencerRegistry(
     { clock, stats, retained, reader: () => retainedReader },
     options.queuedNodeBytesMax,
   );
   // Passes a message to the delivery of each matching Session.
   const dispatcher = new Dispatcher({
-    orders,
+    sequencers,
     index,
     shareDispatcher,
     stats,
@@ -255,18 +255,18 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   // The retained messages that a persistent session is still due.
   const pendingRetained = new UndeliveredRetainedTracker(logger);
   // Sends retained messages page by page.
-  const retainedReader = new PagedRetainedDelivery({
+  const retainedReader = new RetainedReader({
     retained,
     stats,
     clock,
-    orders,
+    sequencers,
     options: { retainedPageMessages },
     onComplete: pendingRetained.onComplete,
   });
   // Asks storage where the log ends at the time of a SUBSCRIBE.
   const pendingStarts = new PendingStarts({ clock, storage, cluster, shards, dispatched });
   // Decides when a new subscription gets its retained messages.
-  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, orders, pendingStarts, logger });
+  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, sequencers, pendingStarts, logger });
 
   return {
     sharePolicies,
@@ -291,7 +291,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     pendingRetained,
     retainedReader,
     retainedOnSubscribe,
-    orders,
+    sequencers,
     pendingStarts,
   };
 }

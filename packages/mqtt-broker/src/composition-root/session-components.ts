@@ -103,7 +103,7 @@ export function createSessionComponents(
     retainedReader,
     knownEnds: () => dispatched.knownEnds(),
     pendingStarts: deps.pendingStarts,
-    orders: deps.orders,
+    sequencers: deps.sequencers,
     sinceFor,
     groupCoordinator,
     replays,
@@ -148,7 +148,7 @@ export function createSessionComponents(
   const pendingWrites = new PendingWrites(clock, logger);
   // Tells the message path when a session starts, goes offline or ends.
   const routing = new SessionRouting({
-    orders: deps.orders,
+    sequencers: deps.sequencers,
     index,
     subscriptions,
     changedSubscriptions,
@@ -165,7 +165,7 @@ export function createSessionComponents(
   });
   // Withdraws the subscriptions whose permission was revoked.
   const recheck = new SubscriptionRecheck({
-    orders: deps.orders,
+    sequencers: deps.sequencers,
     events,
     clock,
     logger,

@@ -4,8 +4,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { ChangedSubscriptions } from '../../cluster/changed-subscriptions.js';
 import type { MigrationKnowledge } from '../../cluster/filter-announcer.js';
-import type { PagedRetainedDelivery } from '../../publishing/retained/paged-retained-delivery.js';
-import type { SessionOrders } from '../../publishing/retained/session-orders.js';
+import type { RetainedReader } from '../../publishing/retained/delivery/retained-reader.js';
+import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
 import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
 import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
@@ -26,8 +26,8 @@ interface SessionRoutingDeps {
   readonly groupCoordinator: GroupCoordinator;
   readonly shareDispatcher: ShareDispatcher;
   readonly inboxes: MemberInboxes;
-  readonly retainedReader: PagedRetainedDelivery;
-  readonly orders: SessionOrders;
+  readonly retainedReader: RetainedReader;
+  readonly sequencers: SequencerRegistry;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly replays: ReplaySubscriptions;
@@ -45,9 +45,9 @@ export class SessionRouting {
 
   /** Resumes delivery to a session that has free capacity or a connection again. */
   onCapacity(session: Session): void {
-    const { orders, retainedReader, shareDispatcher, replays, inboxes } = this.#deps;
+    const { sequencers, retainedReader, shareDispatcher, replays, inboxes } = this.#deps;
     session.link?.port.observer?.onCapacity(); // first, because its few messages would never pass a backlog
-    orders.of(session)?.advance();
+    sequencers.of(session)?.advance();
     retainedReader.resume(session);
     inboxes.onCapacity(session);
     shareDispatcher.onCapacity(session);
@@ -66,7 +66,7 @@ export class SessionRouting {
 
   /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
-    this.#deps.orders.of(session)?.onDisconnected();
+    this.#deps.sequencers.of(session)?.onDisconnected();
     this.#deps.groupCoordinator.connected(session);
     this.#deps.inboxes.onDisconnected(session);
   }
@@ -101,7 +101,7 @@ export class SessionRouting {
    */
   onEnded(session: Session): Promise<void> | undefined {
     assert(session.phase === 'ended', 'only an ended session can be removed');
-    this.#deps.orders.forget(session);
+    this.#deps.sequencers.forget(session);
     this.#deps.inboxes.onDisconnected(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
       return this.#remove(session);

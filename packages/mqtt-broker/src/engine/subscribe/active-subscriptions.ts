@@ -24,8 +24,8 @@ import { SESSION_OPTIONS } from '../../limits/option-tables.js';
 import type { SubscriptionRequest } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../../protocol/topic-filter.js';
-import type { PagedRetainedDelivery } from '../../publishing/retained/paged-retained-delivery.js';
-import type { SessionOrders } from '../../publishing/retained/session-orders.js';
+import type { RetainedReader } from '../../publishing/retained/delivery/retained-reader.js';
+import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
 import type { ReplayCursor } from '../../publishing/streams/replay-cursor.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
 import type { Subscription } from '../../sessions/routing/subscription.js';
@@ -47,8 +47,8 @@ interface ActiveSubscriptionsDeps {
   readonly logger: Logger;
   readonly limitReporter: LimitViolationReporter;
   readonly index: SessionIndex;
-  readonly retainedReader: PagedRetainedDelivery;
-  readonly orders: SessionOrders;
+  readonly retainedReader: RetainedReader;
+  readonly sequencers: SequencerRegistry;
   /** Called before subscriptions of a session that continues lose their backlog. */
   readonly onEnding: (session: Session, ended: readonly ActiveSubscription[], cause: DiscardCause) => void;
   /** Called for a stored subscription that the current configuration does not allow. Errors: StorageError. */
@@ -234,7 +234,7 @@ export class ActiveSubscriptions {
       await withSubackTimeout(this.#deps.clock, [confirmed]);
       const held = session.subscriptions.get(record.topicFilter);
       // The rolled-back subscription may have stopped the sending of retained messages, so restart it.
-      if (held?.record.isRetainedOwed) this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
+      if (held?.record.isRetainedOwed) this.#deps.sequencers.resolve(session, undefined, { subscriptions: [held] });
     } catch (error) {
       this.#deps.logger.error(
         { ...fields, error: errorMessage(error) },
@@ -261,7 +261,7 @@ export class ActiveSubscriptions {
   remove(session: Session, topicFilters: readonly string[]): boolean[] {
     const ending = new Set(topicFilters);
     const isEnding = ({ record }: ActiveSubscription) => ending.has(record.topicFilter);
-    this.#deps.orders.of(session)?.held.releaseIf((topicName) => [...session.matching(topicName)].some(isEnding));
+    this.#deps.sequencers.of(session)?.held.releaseIf((topicName) => [...session.matching(topicName)].some(isEnding));
     this.#passOnBacklog(session, ending);
     this.#beforeEnd(session, topicFilters, 'unsubscribed');
     return topicFilters.map((topicFilter) => this.#withdraw(session, topicFilter));

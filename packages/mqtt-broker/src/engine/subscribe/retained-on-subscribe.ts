@@ -1,5 +1,5 @@
 // Sends the retained messages for a SUBSCRIBE. They follow SUBACK and reflect everything published before the
-// SUBSCRIBE. publishing/retained/session-order.ts orders them among the session's other messages.
+// SUBSCRIBE. publishing/retained/delivery/session-sequencer.ts orders them among the session's other messages.
 //
 //   - This broker may not have all retained messages yet, because a peer retained them or storage is slow. Within a
 //     second, it sends those that it has. Once it has caught up, it sends the full set.
@@ -12,9 +12,9 @@
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { BarrierOutcome } from '../../cluster/retained-write-barrier.js';
-import type { Position } from '../../publishing/retained/held-messages.js';
+import type { Placeholder } from '../../publishing/retained/delivery/held-messages.js';
+import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
 import type { RetainedStore } from '../../publishing/retained/retained-store.js';
-import type { SessionOrders } from '../../publishing/retained/session-orders.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
 import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
 import { subscriptionInEitherForm } from './exclusive-prefix.js';
@@ -22,14 +22,14 @@ import type { PendingStarts } from './pending-starts.js';
 
 export interface RetainedOnSubscribeDeps {
   readonly retained: RetainedStore;
-  readonly orders: SessionOrders;
+  readonly sequencers: SequencerRegistry;
   readonly pendingStarts: PendingStarts;
   readonly logger: Logger;
 }
 
 /** What a SUBSCRIBE has begun for its retained messages. */
 export interface Reservation {
-  readonly position?: Position | undefined;
+  readonly placeholder?: Placeholder | undefined;
   readonly catchUp?: Promise<BarrierOutcome> | undefined;
   readonly logEnds?: Promise<readonly number[]> | undefined;
 }
@@ -60,52 +60,52 @@ export class RetainedOnSubscribe {
     subscriptions: readonly ActiveSubscription[],
     { started, hasQueue, added }: Granting,
   ): Reservation {
-    const { retained, orders, pendingStarts } = this.#deps;
+    const { retained, sequencers, pendingStarts } = this.#deps;
     if (subscriptions.length === 0) return {};
     const catchUp = retained.beginCatchUp(started);
     const filters = subscriptions.map(({ target }) => target.filter);
     if (catchUp === undefined && !filters.some((filter) => retained.mayMatch(filter))) return {};
     const logEnds = hasQueue ? pendingStarts.logEnds(filters) : undefined;
-    const position = orders.reserve(session, { subscriptions, added, mayLag: logEnds !== undefined });
-    return { position, catchUp, logEnds };
+    const placeholder = sequencers.reserve(session, { subscriptions, added, mayLag: logEnds !== undefined });
+    return { placeholder, catchUp, logEnds };
   }
 
   /** Sends a reconnected client its queue, and then the `pending` and the interrupted retained messages. */
   onStarted(session: Session, pending: readonly ActiveSubscription[]): void {
-    const { orders, pendingStarts } = this.#deps;
-    orders.onReconnected(session);
+    const { sequencers, pendingStarts } = this.#deps;
+    sequencers.onReconnected(session);
     if (pending.length === 0) return;
     const logEnds = pendingStarts.logEnds(pending.map(({ target }) => target.filter));
-    const position = orders.reserve(session, { subscriptions: pending, mayLag: logEnds !== undefined });
-    void this.send(session, pending, { position, logEnds });
+    const placeholder = sequencers.reserve(session, { subscriptions: pending, mayLag: logEnds !== undefined });
+    void this.send(session, pending, { placeholder, logEnds });
   }
 
   /** Sends retained messages after SUBACK. Never rejects. */
   async send(
     session: Session,
     subscriptions: readonly ActiveSubscription[],
-    { position, catchUp, logEnds: asked }: Reservation = {},
+    { placeholder, catchUp, logEnds: asked }: Reservation = {},
   ): Promise<void> {
-    const { retained, orders, pendingStarts } = this.#deps;
-    if (subscriptions.length === 0) return orders.resolve(session, position, { subscriptions });
+    const { retained, sequencers, pendingStarts } = this.#deps;
+    if (subscriptions.length === 0) return sequencers.resolve(session, placeholder, { subscriptions });
     for (const { record } of subscriptions) this.#resolving.add(record);
     const known = await retained.settledSoon(catchUp);
     const followsLog = asked !== undefined && subscriptions.some(({ target }) => retained.mayMatch(target.filter));
     const logEnds = followsLog ? await pendingStarts.dispatchedSoon(asked) : undefined;
     if (logEnds !== undefined && this.#holdsReplacedValue(session)) await retained.settledSoon();
     const due = subscriptions.flatMap((subscription) => this.#dueOf(session, subscription) ?? []);
-    orders.resolve(session, position, { subscriptions: due, isSettled: known === 'all', logEnds });
+    sequencers.resolve(session, placeholder, { subscriptions: due, isStoreCurrent: known === 'all', logEnds });
     if (known === 'all' && followsLog === (logEnds !== undefined)) return;
     for (const { record } of subscriptions) void this.#sendLater(session, record);
   }
 
   /**
    * A lagging log can dispatch a retained message after the store has applied its successor. The topic then counts as
-   * being replaced, and a read would defer it. Only another barrier settles that, because the brokers' clocks differ.
+   * being replaced, and a read would postpone it. Only another barrier settles that, because the brokers' clocks differ.
    */
   #holdsReplacedValue(session: Session): boolean {
-    const { retained, orders } = this.#deps;
-    return (orders.of(session)?.held.messages() ?? []).some(
+    const { retained, sequencers } = this.#deps;
+    return (sequencers.of(session)?.held.messages() ?? []).some(
       ({ message }) => message.retain && retained.isChangedSince(message.topicName, message.publishedAtMs),
     );
   }
@@ -150,7 +150,7 @@ export class RetainedOnSubscribe {
     waiting.delete(topicFilter);
     const held = session.subscriptions.get(topicFilter);
     if (held !== undefined && held.record.number === asked?.number)
-      this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
+      this.#deps.sequencers.resolve(session, undefined, { subscriptions: [held] });
   }
 
   /**

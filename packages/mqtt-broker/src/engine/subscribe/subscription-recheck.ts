@@ -30,7 +30,7 @@ import type { CurrentPermissions, SubscriptionCheck } from '../../access/policy-
 import type { EventLog } from '../../diagnostics/event-log.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import type { Dispatcher } from '../../publishing/publish/dispatcher.js';
-import type { SessionOrders } from '../../publishing/retained/session-orders.js';
+import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
 import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';
 import { TopicTrie } from '../../sessions/routing/topic-trie.js';
 import { OPERATIONS_MAX } from '../../sessions/state/meta-write-batcher.js';
@@ -68,7 +68,7 @@ interface SubscriptionRecheckDeps {
   readonly permissions: CurrentPermissions;
   readonly subscriptions: Pick<ActiveSubscriptions, 'revoke' | 'suspendedOf' | 'endSuspension'>;
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
-  readonly orders: Pick<SessionOrders, 'of'>;
+  readonly sequencers: Pick<SequencerRegistry, 'of'>;
   readonly sessions: () => Iterable<Session>;
   /** Whether the broker has stopped, so that a peer may own its sessions. */
   readonly isClosed: () => boolean;
@@ -448,7 +448,7 @@ export class SubscriptionRecheck {
     const wasOnlyInEnded = matcherOfEnded(ended, session);
     const mayRead = (topicName: string) => this.#mayRead(session, port, topicName) && !wasOnlyInEnded(topicName);
     session.delivery.revoke(mayRead);
-    this.#deps.orders.of(session)?.revoke(mayRead);
+    this.#deps.sequencers.of(session)?.revoke(mayRead);
     if (closedQueue !== undefined && session.link?.isStarted)
       port.disconnect(
         ReasonCode.notAuthorized,

@@ -2,13 +2,13 @@
 // client would receive the older value last, and take it as current. So the newer value is sent again after the queue.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { QueueEnd } from '../../sessions/delivery/delivery-interfaces.js';
-import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
-import { sendOrDrop } from '../../sessions/delivery/send-publish.js';
-import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+import { expiryNow, type OutgoingMessage } from '../../../protocol/outgoing-message.js';
+import type { QueueEnd } from '../../../sessions/delivery/delivery-interfaces.js';
+import type { DeliveryStats } from '../../../sessions/delivery/delivery-stats.js';
+import { sendOrDrop } from '../../../sessions/delivery/send-publish.js';
+import type { ActiveSubscription, Session } from '../../../sessions/state/session.js';
+import type { RetainedStore } from '../retained-store.js';
 import { isQoS0, type LiveMessage } from './live-message.js';
-import type { RetainedStore } from './retained-store.js';
 
 export interface OvertakenTopicsDeps {
   readonly clock: Clock;
@@ -62,12 +62,12 @@ export class OvertakenTopics {
   }
 
   /** Sends each overtaking value again once the queued messages that it overtook have been sent. */
-  repeatDue(onRepeated: (message: OutgoingMessage) => void): void {
+  repeatReady(onRepeated: (message: OutgoingMessage) => void): void {
     const session = this.#session;
     for (const [topicName, { end, overtaker }] of this.#topics) {
       if (session.openPort?.congested !== false || !session.delivery.hasSent(end)) return;
       this.#topics.delete(topicName);
-      if (overtaker === undefined || !this.#isStillDue(overtaker.message)) continue;
+      if (overtaker === undefined || !this.#needsRepeat(overtaker.message)) continue;
       const { message, terms } = overtaker;
       message.ageTo(expiryNow(this.#deps.clock, message));
       const asRetained = { ...terms, retainAsPublished: true };
@@ -81,7 +81,7 @@ export class OvertakenTopics {
    * Whether the value must still be repeated. A newer change may have been queued while the client was offline, or the
    * subscription may have ended.
    */
-  #isStillDue(message: OutgoingMessage): boolean {
+  #needsRepeat(message: OutgoingMessage): boolean {
     const { retained, clock } = this.#deps;
     const { topicName, payload } = message;
     const stored = retained.get(topicName);

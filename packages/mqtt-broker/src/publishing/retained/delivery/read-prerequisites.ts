@@ -4,18 +4,18 @@
 // assumed to match if the filter overlaps any subscription that can have queued messages, including those that it has
 // inherited from an ended subscription.
 
-import { overlaps, topicMatches } from '../../protocol/topic-filter.js';
-import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+import { overlaps, topicMatches } from '../../../protocol/topic-filter.js';
+import type { ActiveSubscription, Session } from '../../../sessions/state/session.js';
 import { type LiveMessage, needsQueue } from './live-message.js';
 
 /**
- * What the read of a filter's retained messages waits for. `memory`: the messages that are held (held-messages.ts), or
+ * What must be sent before a filter's retained messages. `memory`: the messages that are held (held-messages.ts), or
  * are about to be resent. `queue`: also the session's unsent queue.
  */
-export type ReadWait = 'none' | 'memory' | 'queue';
+export type ReadPrerequisite = 'none' | 'memory' | 'queue';
 
 /** The subscriptions of one SUBSCRIBE. */
-export interface Subscribing {
+export interface NewSubscriptions {
   readonly subscriptions: readonly ActiveSubscription[];
   /** The subscriptions of the packet that replace no other, and so have no queued messages. */
   readonly added?: readonly ActiveSubscription[];
@@ -26,16 +26,20 @@ export interface Subscribing {
 /** Beyond these limits, a filter is assumed to match: the comparisons of one packet, and the candidates of one filter. */
 const LIMITS = { comparisons: 250_000, subscriptions: 1_000 } as const;
 
-/** Returns the wait of each filter. */
-export function readWaits(session: Session, subscribing: Subscribing, held: LiveMessage[]): Map<string, ReadWait> {
-  const { subscriptions, added = [], mayLag = false } = subscribing;
+/** Returns the prerequisite of each filter's read. */
+export function readPrerequisites(
+  session: Session,
+  newSubscriptions: NewSubscriptions,
+  held: LiveMessage[],
+): Map<string, ReadPrerequisite> {
+  const { subscriptions, added = [], mayLag = false } = newSubscriptions;
   const { delivery } = session;
   const unsent = delivery.unsentTopics();
   const queued = new Set(unsent.queued);
   const inMemory = new Set(unsent.resends);
   for (const live of held) (needsQueue(live) ? queued : inMemory).add(live.message.topicName);
   const hasUnread = session.durable !== undefined && (mayLag || !delivery.hasSent(delivery.queueEnd()));
-  const withoutQueue = new Set(added.map(({ record }) => record.topicFilter));
+  const addedFilters = new Set(added.map(({ record }) => record.topicFilter));
   let comparisons = 0;
 
   // An undefined topic is one that is not known, so it may match.
@@ -46,23 +50,24 @@ export function readWaits(session: Session, subscribing: Subscribing, held: Live
       if (++comparisons > LIMITS.comparisons || topicMatches(filter, topic ?? '')) return true;
     return false;
   };
-  const hasQueue = ({ record, target: { kind } }: ActiveSubscription): boolean =>
+  const mayHaveQueued = ({ record, target: { kind } }: ActiveSubscription): boolean =>
     kind !== 'shared' &&
     kind !== 'replay' &&
-    !withoutQueue.has(record.topicFilter) &&
+    !addedFilters.has(record.topicFilter) &&
     (record.qos > 0 || session.isEarlierQueued(record));
   const mayMatchUnread = (filter: string): boolean => {
     const candidates = session.overlapping([filter], LIMITS.subscriptions);
     if (candidates === undefined || hasImportedQueue(session)) return true;
     for (const one of candidates)
-      if (++comparisons > LIMITS.comparisons || (overlaps(one.target.filter, filter) && hasQueue(one))) return true;
+      if (++comparisons > LIMITS.comparisons || (overlaps(one.target.filter, filter) && mayHaveQueued(one)))
+        return true;
     return false;
   };
-  const waitOf = (filter: string): ReadWait => {
+  const prerequisiteOf = (filter: string): ReadPrerequisite => {
     if (mayMatch(filter, queued) || (hasUnread && mayMatchUnread(filter))) return 'queue';
     return mayMatch(filter, inMemory) ? 'memory' : 'none';
   };
-  return new Map(subscriptions.map(({ target: { filter } }) => [filter, waitOf(filter)]));
+  return new Map(subscriptions.map(({ target: { filter } }) => [filter, prerequisiteOf(filter)]));
 }
 
 /** Imported messages are delivered whatever the subscriptions are. */

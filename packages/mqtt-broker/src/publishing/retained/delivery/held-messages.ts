@@ -1,24 +1,24 @@
 // Holds back a session's live messages until the retained messages of an earlier SUBSCRIBE are sent. One list contains
-// the held messages in order of arrival, and a `Position` marker at each point where a SUBSCRIBE arrived. See
-// session-order.ts for an example.
+// the held messages in order of arrival, and a placeholder at each point where a SUBSCRIBE arrived. See
+// session-sequencer.ts for an example.
 //
 //   - Held messages keep their order across QoS levels. A stored one is also unread in its session, so that a
 //     disconnect or a crash loses nothing.
 //   - When the held messages reach the fraction STOP_WAITING_AT of a time or memory limit, they stop waiting for the
-//     retained messages. They still leave in order, after the session's queue.
+//     retained messages. They are still sent in order, after the session's queue.
 //   - At the full limit, the client is treated like any slow client: all held messages are released to normal delivery,
 //     where QoS 0 messages can overtake queued ones.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { QueueEnd } from '../../sessions/delivery/delivery-interfaces.js';
-import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
-import { sendPublish } from '../../sessions/delivery/send-publish.js';
-import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
-import type { StoredAt } from '../../storage/log/message-position.js';
+import { expiryNow, type OutgoingMessage } from '../../../protocol/outgoing-message.js';
+import type { QueueEnd } from '../../../sessions/delivery/delivery-interfaces.js';
+import type { DeliveryStats } from '../../../sessions/delivery/delivery-stats.js';
+import { sendPublish } from '../../../sessions/delivery/send-publish.js';
+import type { ActiveSubscription, Session } from '../../../sessions/state/session.js';
+import type { StoredAt } from '../../../storage/log/message-position.js';
 import { isQoS0, type LiveMessage, needsQueue } from './live-message.js';
-import type { ReadWait } from './read-waits.js';
+import type { ReadPrerequisite } from './read-prerequisites.js';
 
 /**
  * The limits on one session's held messages. `queueShare` is the fraction of a clean session's queue limit that they
@@ -29,25 +29,25 @@ const STOP_WAITING_AT = 2 / 3;
 /** The memory of a held message, besides its content. */
 const ENTRY_BYTES = 384;
 
-/** A pending read of the retained messages for one subscription. */
-interface Read {
+/** A read that cannot begin before the held messages that precede its SUBSCRIBE are sent. */
+interface HeldRead {
   readonly subscription: ActiveSubscription;
-  readonly wait: ReadWait;
+  readonly prerequisite: ReadPrerequisite;
 }
 
-/** Marks where a SUBSCRIBE arrived among the held messages. Consecutive SUBSCRIBE packets share one. */
-export class Position {
+/** Stands for the retained messages of a SUBSCRIBE among the held messages. Consecutive SUBSCRIBE packets share one. */
+export class Placeholder {
   /** The number of SUBSCRIBE packets whose retained messages are not known yet. */
-  pending = 0;
+  unresolved = 0;
   /** What each filter's read must wait for, decided when its SUBSCRIBE arrived. */
-  readonly waits = new Map<string, ReadWait>();
-  /** By filter, the reads that wait for the messages before this position. */
-  readonly reads = new Map<string, Read>();
-  /** Whether the retained store has every change from before the position. Undefined until that is known. */
-  isSettled: boolean | undefined;
+  readonly prerequisites = new Map<string, ReadPrerequisite>();
+  /** By filter, the reads that wait for the messages before this placeholder. */
+  readonly reads = new Map<string, HeldRead>();
+  /** Whether the retained store has every change from before the placeholder. Undefined until that is known. */
+  isStoreCurrent: boolean | undefined;
 }
 
-interface Held extends LiveMessage {
+interface HeldMessage extends LiveMessage {
   /** When it began to be held. */
   readonly sinceMs: number;
   readonly bytes: number;
@@ -62,32 +62,32 @@ export interface HeldMessagesDeps {
 
 interface HeldMessagesOwner {
   /** Called when no held message precedes a read. `end` is the part of the session's queue that does. */
-  onReached(read: Read, end: QueueEnd): void;
+  onReadReleased(read: HeldRead, end: QueueEnd): void;
   hasUnsentRetained(): boolean;
   /** May be called more than once for a message. */
   beforeSending(live: LiveMessage): void;
-  /** Called when a QoS 1 or 2 message has left at the limit, so that QoS 0 may overtake it. */
+  /** Called when a QoS 1 or 2 message was released to the queue at a limit, so that QoS 0 may overtake it. */
   onQueued(live: LiveMessage): void;
   /** Must call advance(). */
   onLimitReached(): void;
 }
 
-const isHeld = (entry: Held | Position): entry is Held => !(entry instanceof Position);
+const isHeld = (entry: HeldMessage | Placeholder): entry is HeldMessage => !(entry instanceof Placeholder);
 
 export class HeldMessages {
   readonly #session: Session;
   readonly #deps: HeldMessagesDeps;
   readonly #owner: HeldMessagesOwner;
-  #entries: (Held | Position)[] = [];
-  /** The positions that no message may pass yet. */
-  readonly #blocking = new Set<Position>();
+  #entries: (HeldMessage | Placeholder)[] = [];
+  /** The placeholders that no message may overtake yet. */
+  readonly #blocking = new Set<Placeholder>();
   /** Where the session's queue ended when holding began. The first entry waits until the queue is sent up to here. */
   #queueEnd: QueueEnd = [];
-  /** The held messages that have the RETAIN flag, by topic. */
+  /** By topic, the held messages that change its retained message: those with the RETAIN flag. */
   readonly #retainedChanges = new Map<string, OutgoingMessage[]>();
   #bytes = 0;
   /** What the held messages would add to the queue of a clean session. */
-  readonly #toQueue = { messages: 0, bytes: 0 };
+  readonly #queueDemand = { messages: 0, bytes: 0 };
   #timer: Timer | undefined;
   /** Guards against reentry: a delivery hook may publish, subscribe or disconnect. */
   #isSending = false;
@@ -108,7 +108,7 @@ export class HeldMessages {
    */
   get holdsAllChanges(): boolean {
     const [first] = this.#entries;
-    return first instanceof Position && first.isSettled === true;
+    return first instanceof Placeholder && first.isStoreCurrent === true;
   }
 
   messages(): LiveMessage[] {
@@ -116,64 +116,68 @@ export class HeldMessages {
   }
 
   /** Returns the oldest held message of the topic that has the RETAIN flag. */
-  firstChangeOf(topicName: string): OutgoingMessage | undefined {
+  oldestChangeOf(topicName: string): OutgoingMessage | undefined {
     return this.#retainedChanges.get(topicName)?.[0];
   }
 
-  has(position: Position): boolean {
-    return this.#entries.includes(position);
+  has(placeholder: Placeholder): boolean {
+    return this.#entries.includes(placeholder);
   }
 
-  /** Returns a position behind all held messages, without making it block later ones. */
-  append(): Position {
+  /** Returns a placeholder behind all held messages, without making it block later ones. */
+  appendPlaceholder(): Placeholder {
     const last = this.#entries.at(-1);
-    if (last instanceof Position) return last;
+    if (last instanceof Placeholder) return last;
     if (last === undefined) this.#limitQueue(this.#session.delivery.queueEnd());
-    const position = new Position();
-    this.#entries.push(position);
-    return position;
+    const placeholder = new Placeholder();
+    this.#entries.push(placeholder);
+    return placeholder;
   }
 
-  /** Returns a position for a SUBSCRIBE, which later messages may not pass. The caller must call resolve(). */
-  reserve(waits: ReadonlyMap<string, ReadWait>): Position {
-    const position = this.append();
-    for (const [filter, wait] of waits) position.waits.set(filter, wait);
-    position.pending++;
-    this.#blocking.add(position);
-    return position;
+  /** Returns a placeholder for a SUBSCRIBE, which later messages may not overtake. The caller must call resolve(). */
+  reserve(prerequisites: ReadonlyMap<string, ReadPrerequisite>): Placeholder {
+    const placeholder = this.appendPlaceholder();
+    for (const [filter, prerequisite] of prerequisites) placeholder.prerequisites.set(filter, prerequisite);
+    placeholder.unresolved++;
+    this.#blocking.add(placeholder);
+    return placeholder;
   }
 
-  /** Records that the retained messages of one SUBSCRIBE at this position are known. */
-  resolve(position: Position, known: { isSettled: boolean | undefined; logEnds: QueueEnd | undefined }): void {
-    position.pending--;
-    if (known.isSettled !== undefined && position.isSettled !== false) position.isSettled = known.isSettled;
-    if (known.logEnds !== undefined) this.#moveBehind(position, known.logEnds);
+  /** Records that the retained messages of one SUBSCRIBE at this placeholder are known. */
+  resolve(
+    placeholder: Placeholder,
+    known: { isStoreCurrent: boolean | undefined; logEnds: QueueEnd | undefined },
+  ): void {
+    placeholder.unresolved--;
+    if (known.isStoreCurrent !== undefined && placeholder.isStoreCurrent !== false)
+      placeholder.isStoreCurrent = known.isStoreCurrent;
+    if (known.logEnds !== undefined) this.#moveBehind(placeholder, known.logEnds);
   }
 
   /**
-   * Moves the position behind the messages that peers stored before the SUBSCRIBE, but that this broker dispatched
+   * Moves the placeholder behind the messages that peers stored before the SUBSCRIBE, but that this broker dispatched
    * after it.
    */
-  #moveBehind(position: Position, logEnds: QueueEnd): void {
-    const from = this.#entries.indexOf(position);
+  #moveBehind(placeholder: Placeholder, logEnds: QueueEnd): void {
+    const from = this.#entries.indexOf(placeholder);
     const rest = this.#entries.slice(from);
     const earlier: ReadonlySet<unknown> = storedBefore(logEnds, rest.filter(isHeld), this.#session.clientId);
     if (earlier.size === 0) return;
     const moved = rest.filter((one) => earlier.has(one));
     const others = rest.filter((one) => !earlier.has(one));
     this.#entries = [...this.#entries.slice(0, from), ...moved, ...others];
-    position.isSettled = false; // the retained store may not have the moved messages yet
+    placeholder.isStoreCurrent = false; // the retained store may not have the moved messages yet
   }
 
-  addRead(position: Position, read: Read): void {
-    if (position === this.#entries[0]) this.#owner.onReached(read, this.#queueEnd);
-    else position.reads.set(read.subscription.target.filter, read);
+  addRead(placeholder: Placeholder, read: HeldRead): void {
+    if (placeholder === this.#entries[0]) this.#owner.onReadReleased(read, this.#queueEnd);
+    else placeholder.reads.set(read.subscription.target.filter, read);
   }
 
   cancelRead(filter: string): void {
     for (const entry of this.#entries) {
       if (isHeld(entry)) continue;
-      entry.waits.delete(filter);
+      entry.prerequisites.delete(filter);
       entry.reads.delete(filter);
     }
   }
@@ -188,7 +192,7 @@ export class HeldMessages {
     message.own();
     if (at !== undefined) this.#session.delivery.deliverStored(message, terms, at);
     this.#entries.push(entry);
-    this.#count(entry, 1);
+    this.#updateTotals(entry, 1);
     this.#timer ??= this.#deps.clock.setTimer(LIMITS.waitMs * STOP_WAITING_AT, () => this.#onTimer());
     return true;
   }
@@ -197,18 +201,20 @@ export class HeldMessages {
    * Returns the used fraction of the nearest limit if this entry were added. Returns 1 if the message could expire or
    * be dropped while it is held.
    */
-  #usageWith(entry: Held): number {
+  #usageWith(entry: HeldMessage): number {
     const { clock, memory } = this.#deps;
     const { openPort: port, delivery } = this.#session;
     const { message, bytes } = entry;
     if (port === undefined || port.writeBuffer.burstRefusal !== undefined) return 1;
     if (message.isExpiredAt(expiryNow(clock, message) + LIMITS.waitMs)) return 1;
-    const queue = this.#toQueue;
-    const ofQueue = needsQueue(entry) ? delivery.usageWith?.(queue.messages + 1, queue.bytes + message.heldBytes) : 0;
+    const queue = this.#queueDemand;
+    const queueUsage = needsQueue(entry)
+      ? delivery.usageWith?.(queue.messages + 1, queue.bytes + message.heldBytes)
+      : 0;
     return Math.max(
       (this.#bytes + bytes) / Math.min(LIMITS.bytes, port.writeBuffer.burstBytes / 2),
       (memory.bytes + bytes) / memory.bytesMax,
-      (ofQueue ?? 0) / LIMITS.queueShare,
+      (queueUsage ?? 0) / LIMITS.queueShare,
     );
   }
 
@@ -221,7 +227,7 @@ export class HeldMessages {
     if (this.#bytes > 0) this.#timer ??= clock.setTimer(Math.max(1, leftMs), () => this.#onTimer());
   }
 
-  /** `usage` returns the used fraction of the nearest limit. It is called again after messages may have left. */
+  /** `usage` returns the used fraction of the nearest limit. It is called again after messages may have been sent. */
   #enforceLimits(usage: () => number): void {
     if (this.#isSending || usage() < STOP_WAITING_AT) return;
     this.#blocking.clear();
@@ -231,7 +237,7 @@ export class HeldMessages {
     this.#owner.onLimitReached();
   }
 
-  /** Releases all messages if one has such a topic. */
+  /** Releases all messages if the topic of any of them matches. */
   releaseIf(matches: (topicName: string) => boolean): void {
     if (this.#entries.some((entry) => isHeld(entry) && matches(entry.message.topicName))) this.#enforceLimits(() => 1);
   }
@@ -242,7 +248,7 @@ export class HeldMessages {
     this.#whileSending(() => {
       for (let entry = this.#shift(); entry !== undefined; entry = this.#shift()) {
         if (!isHeld(entry)) {
-          this.#passOnReads(entry, durable ? [...logEnd] : delivery.queueEnd());
+          this.#releaseReads(entry, durable ? [...logEnd] : delivery.queueEnd());
           continue;
         }
         if (entry.at !== undefined) logEnd[entry.at.shard] = Math.max(logEnd[entry.at.shard] ?? 0, entry.at.offset + 1);
@@ -257,7 +263,7 @@ export class HeldMessages {
     const { clientId } = this.#session;
     this.#entries = this.#entries.filter((entry) => {
       if (!isHeld(entry) || mayRead(entry.message.topicName)) return true;
-      this.#count(entry, -1);
+      this.#updateTotals(entry, -1);
       if (needsQueue(entry)) this.#deps.stats.onRevoked(clientId, { client: clientId, topic: entry.message.topicName });
       return false;
     });
@@ -286,26 +292,27 @@ export class HeldMessages {
   #step(): boolean {
     const [entry] = this.#entries;
     if (entry === undefined) return false;
-    return isHeld(entry) ? this.#stepMessage(entry) : this.#stepPosition(entry);
+    return isHeld(entry) ? this.#stepMessage(entry) : this.#stepPlaceholder(entry);
   }
 
-  #stepPosition(position: Position): boolean {
-    // Positions can become adjacent, if the messages between them are revoked or moved.
+  #stepPlaceholder(placeholder: Placeholder): boolean {
+    // Placeholders can become adjacent, if the messages between them are revoked or moved.
     for (const entry of this.#entries) {
       if (isHeld(entry)) break;
-      this.#passOnReads(entry, this.#queueEnd);
+      this.#releaseReads(entry, this.#queueEnd);
     }
-    if (this.#blocking.has(position) && (position.pending > 0 || this.#owner.hasUnsentRetained())) return false;
+    if (this.#blocking.has(placeholder) && (placeholder.unresolved > 0 || this.#owner.hasUnsentRetained()))
+      return false;
     this.#shift();
     return true;
   }
 
-  #stepMessage(entry: Held): boolean {
+  #stepMessage(entry: HeldMessage): boolean {
     const { delivery } = this.#session;
     if (!delivery.hasSent(this.#queueEnd)) return false;
     this.#owner.beforeSending(entry);
     if (entry !== this.#entries[0]) return true; // a delivery hook has released it
-    if (entry.at !== undefined) this.#stepInLog(entry.message, entry.at);
+    if (entry.at !== undefined) this.#stepStoredMessage(entry.message, entry.at);
     else if (needsQueue(entry) && delivery.capacity === 0) return false;
     else {
       this.#shift();
@@ -315,7 +322,7 @@ export class HeldMessages {
   }
 
   /** Lets the session send its log up to this stored message. The entry stays first until the session has sent it. */
-  #stepInLog(message: OutgoingMessage, at: StoredAt): void {
+  #stepStoredMessage(message: OutgoingMessage, at: StoredAt): void {
     const end = [...this.#queueEnd];
     if (at.offset < (end[at.shard] ?? 0)) this.#shift();
     else {
@@ -324,9 +331,9 @@ export class HeldMessages {
     }
   }
 
-  /** Hands the reads of a position to the owner, because no held message precedes them any more. */
-  #passOnReads({ reads }: Position, end: QueueEnd): void {
-    for (const read of reads.values()) this.#owner.onReached(read, end);
+  /** Hands the reads of a placeholder to the owner, because no held message precedes them any more. */
+  #releaseReads({ reads }: Placeholder, end: QueueEnd): void {
+    for (const read of reads.values()) this.#owner.onReadReleased(read, end);
     reads.clear();
   }
 
@@ -342,10 +349,10 @@ export class HeldMessages {
     else if (needsQueue(entry)) delivery.deliver(message, terms);
   }
 
-  #shift(): Held | Position | undefined {
+  #shift(): HeldMessage | Placeholder | undefined {
     const entry = this.#entries.shift();
     if (entry === undefined) return undefined;
-    if (isHeld(entry)) this.#count(entry, -1);
+    if (isHeld(entry)) this.#updateTotals(entry, -1);
     else this.#blocking.delete(entry);
     if (this.isEmpty) this.#session.durable?.sendOnlyBelow(undefined);
     return entry;
@@ -358,7 +365,7 @@ export class HeldMessages {
   }
 
   /** Adds an entry to the totals and to the index of retained changes, or with -1 removes it. */
-  #count(entry: Held, sign: 1 | -1): void {
+  #updateTotals(entry: HeldMessage, sign: 1 | -1): void {
     const { message, bytes } = entry;
     this.#bytes += sign * bytes;
     this.#deps.memory.bytes += sign * bytes;
@@ -367,8 +374,8 @@ export class HeldMessages {
       this.#timer = undefined;
     }
     if (needsQueue(entry)) {
-      this.#toQueue.messages += sign;
-      this.#toQueue.bytes += sign * (bytes - ENTRY_BYTES);
+      this.#queueDemand.messages += sign;
+      this.#queueDemand.bytes += sign * (bytes - ENTRY_BYTES);
     }
     if (!message.retain) return;
     const changes = this.#retainedChanges.get(message.topicName) ?? [];
@@ -384,11 +391,11 @@ export class HeldMessages {
  * `logEnds` is read just after the SUBSCRIBE, so it may cover a message that the subscriber has since published to
  * detect the end of its retained messages. The subscriber's own messages are therefore left out.
  */
-function storedBefore(logEnds: QueueEnd, held: readonly Held[], subscriberId: string): Set<Held> {
+function storedBefore(logEnds: QueueEnd, held: readonly HeldMessage[], subscriberId: string): Set<HeldMessage> {
   const ends = [...logEnds];
   for (const { at, message } of held)
     if (at && message.publisherId === subscriberId) ends[at.shard] = Math.min(ends[at.shard] ?? 0, at.offset);
-  const found = new Set<Held>();
+  const found = new Set<HeldMessage>();
   const topics = new Set<string>();
   const publishers = new Set<string>();
   for (const entry of held.toReversed()) {

@@ -1,13 +1,14 @@
-// The reads of retained messages that wait until a session has sent its queue up to a fixed point.
+// Keeps the reads (retained-reader.ts) that have not begun, and begins each when the session has sent its queue up to
+// a fixed point.
 
-import type { QueueEnd, SessionDelivery } from '../../sessions/delivery/delivery-interfaces.js';
-import type { ActiveSubscription } from '../../sessions/state/session.js';
+import type { QueueEnd, SessionDelivery } from '../../../sessions/delivery/delivery-interfaces.js';
+import type { ActiveSubscription } from '../../../sessions/state/session.js';
 
-/** A queue position that is reached once a session has resent its unacknowledged messages, before any unsent one. */
+/** A point in the queue that is reached once a session has resent its unacknowledged messages, before any unsent one. */
 export const RESENDS_END: QueueEnd = [];
 
 /** Returns the subscriptions to a filter whose reads have not begun. */
-export type WaitingFor = (filter: string) => ActiveSubscription[];
+export type WaitingSubscriptions = (filter: string) => ActiveSubscription[];
 
 interface WaitingRead {
   readonly subscription: ActiveSubscription;
@@ -48,11 +49,11 @@ export class WaitingReads {
     for (const other of this.#byFilter.get(filter)?.slice(isOldestKept ? 1 : 0) ?? []) this.#remove(other);
     this.#byFilter.set(filter, isOldestKept ? [oldest, read] : [read]);
     this.#setOf(read).add(read);
-    this.beginDue();
+    this.beginReady();
   }
 
   /** Begins the reads whose part of the queue has been sent. */
-  beginDue(): void {
+  beginReady(): void {
     for (const reads of [this.#afterResends, this.#afterQueue])
       for (const read of reads) {
         if (!this.#delivery.hasSent(read.end)) break;

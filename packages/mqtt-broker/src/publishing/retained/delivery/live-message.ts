@@ -1,7 +1,7 @@
-import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { SubscriptionGrant } from '../../sessions/delivery/delivery-interfaces.js';
-import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
-import type { StoredAt } from '../../storage/log/message-position.js';
+import type { OutgoingMessage } from '../../../protocol/outgoing-message.js';
+import type { SubscriptionGrant } from '../../../sessions/delivery/delivery-interfaces.js';
+import { lowerQoS } from '../../../sessions/delivery/effective-qos.js';
+import type { StoredAt } from '../../../storage/log/message-position.js';
 
 /** A newly published message for a session, as opposed to one that a subscription reads from the retained store. */
 export interface LiveMessage {
