@@ -6,7 +6,7 @@ packages:
   - benches
 
 catalog:
-  "@aws-sdk/client-s3": 3.1175.0
+  "@aws-sdk/client-s3": 3.1200.0
   "@bufbuild/protobuf": 2.17.0
   "@grpc/grpc-js": 1.14.7
   "@jest/globals": 30.5.2
@@ -14,10 +14,10 @@ catalog:
   "@peculiar/x509": 2.2.0
   "@types/node": 20.19.43
   "@types/pg": 8.23.1
-  "@types/ws": 8.18.1
+  "@types/ws": 8.18.2
   "@types/yargs": 17.0.35
   "@noble/hashes": 2.5.1
-  "@preact/signals": 2.11.4
+  "@preact/signals": 2.12.0
   aedes: 1.2.0
   aedes-stats: 4.0.0
   esbuild: 0.28.2
@@ -25,9 +25,9 @@ catalog:
   fast-check: 4.10.2
   ioredis: 6.0.0
   jest: 30.5.2
-  jose: 6.2.17
+  jose: 6.3.2
   level: 10.0.0
-  lru-cache: 11.5.3
+  lru-cache: 11.6.10
   memory-level: 3.1.0
   mqtt: 5.16.0
   mqtt-packet: 9.0.2
@@ -40,9 +40,9 @@ catalog:
   s3rver: 3.7.1
   smol-toml: 1.9.1
   typescript: 7.0.2
-  ws: 8.23.0
-  yargs: 18.2.0
-  zod: 4.6.7
+  ws: 8.23.4
+  yargs: 18.2.1
+  zod: 4.7.2
 
 # `pnpm <script>` on a fresh clone installs first.
 verifyDepsBeforeRun: install
