@@ -72,15 +72,24 @@ describe('OutboundMemoryPool', () => {
     expect(givenUp).toEqual([0, 1, 2, 3, 4]);
   });
 
-  it('prompts a garbage collection after it has released much memory', () => {
+  it('prompts a garbage collection after it has released many large buffers', () => {
     const { memory, clock, client } = start(64 * MIB);
-    const all = Array.from({ length: 40 }, client);
-    for (const one of all) one.add(Buffer.alloc(100_000));
-    for (const one of all) for (let times = 0; times < 8; times++) one.add(Buffer.alloc(100_000));
+    const all = Array.from({ length: 20 }, client);
+    for (const one of all) one.add(Buffer.alloc(MIB));
     expect(clock.pendingTimers).toBe(0);
     for (const one of all) one.close();
     expect(memory.bytes).toBe(0);
     expect(clock.pendingTimers).toBe(1);
     memory.close();
+  });
+
+  it('prompts no garbage collection for the blocks that bursts of small messages have used', () => {
+    const { memory, clock, client } = start(64 * MIB);
+    for (let bursts = 0; bursts < 20; bursts++) {
+      const one = client();
+      while (one.bytes < MIB) one.add(Buffer.alloc(1000));
+      one.close();
+    }
+    expect({ bytes: memory.bytes, timers: clock.pendingTimers }).toEqual({ bytes: 0, timers: 0 });
   });
 });
