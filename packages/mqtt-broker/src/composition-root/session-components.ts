@@ -137,6 +137,7 @@ export function createSessionComponents(
     pendingStarts: deps.pendingStarts,
     retained,
     retainedOnSubscribe,
+    pendingRetained,
     remoteWorkers,
     exclusive,
     sinceFor,

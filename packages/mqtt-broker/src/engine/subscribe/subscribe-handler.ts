@@ -28,6 +28,7 @@ import { encodeSuback, encodeUnsuback } from '../../protocol/encode.js';
 import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../../protocol/packets.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
 import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
 import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';
 import type { LinkToClient, Session } from '../../sessions/state/session.js';
 import type { RemoteWorkers } from '../../share-groups/queues/remote-workers.js';
@@ -54,6 +55,7 @@ export interface SubscribeHandlerDeps {
   readonly pendingStarts: Pick<PendingStarts, 'started'>;
   readonly retained: Pick<RetainedStore, 'beginCatchUp'>;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
+  readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'inheritMark'>;
   readonly remoteWorkers: Pick<RemoteWorkers, 'subackProperties'>;
   /** The cluster-wide ownership of exclusive filters. */
   readonly exclusive: Pick<ExclusiveSubscriptionLocks, 'acquire' | 'settled'>;
@@ -167,7 +169,7 @@ export class SubscribeHandler {
 
   /** Step 1: adds a subscription for each filter that is granted. */
   #add(session: Session, packet: SubscribePacket, refusals: Refusals | undefined): AddedPart {
-    const { granter, subscriptions, sinceFor } = this.#deps;
+    const { granter, subscriptions, pendingRetained, sinceFor } = this.#deps;
     const isAutomatic = packet.packetId === NO_PACKET;
     const identifier = packet.properties?.subscriptionIdentifiers?.[0];
     const since = sinceFor(session, packet.subscriptions);
@@ -185,6 +187,8 @@ export class SubscribeHandler {
         reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${decision.why}`;
         continue;
       }
+      if (decision.before && !decision.getsRetained)
+        pendingRetained.inheritMark(decision.record, decision.before.record);
       // Without a SUBACK, nobody could wait for a pending subscription.
       const confirmation = subscriptions.add(session, decision, { mayBePending: !isAutomatic });
       confirmation.catch(() => {}); // reported by #store()

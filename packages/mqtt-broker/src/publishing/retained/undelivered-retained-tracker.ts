@@ -5,9 +5,12 @@
 //     again, so it would otherwise miss the rest. This may cause duplicates.
 //   - The mark is cleared only for subscriptions whose messages were sent, because another SUBSCRIBE may be in
 //     progress.
+//   - A subscription that replaces a marked one, and asks for no retained messages itself, inherits the mark. The read
+//     of the replaced subscription then clears it.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
+import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
 
 export class UndeliveredRetainedTracker {
   readonly #logger: Logger;
@@ -15,6 +18,8 @@ export class UndeliveredRetainedTracker {
   readonly #restored = new WeakSet<Session>();
   /** Subscriptions whose retained messages were all sent, but may not all be acknowledged. */
   readonly #sent = new WeakMap<Session, ActiveSubscription[]>();
+  /** For a record whose mark is inherited, the record that was marked first. */
+  readonly #markOrigins = new WeakMap<SubscriptionRecord, SubscriptionRecord>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -26,6 +31,15 @@ export class UndeliveredRetainedTracker {
     if (this.#sent.get(session)?.push(held) === undefined) this.#sent.set(session, [held]);
     this.settle(session);
   };
+
+  /** Must be called when `record`, which asks for no retained messages, replaces another subscription. */
+  inheritMark(record: SubscriptionRecord, replaced: SubscriptionRecord): void {
+    if (replaced.isRetainedOwed) this.#markOrigins.set(record, this.#originOf(replaced));
+  }
+
+  #originOf(record: SubscriptionRecord): SubscriptionRecord {
+    return this.#markOrigins.get(record) ?? record;
+  }
 
   restored(session: Session): void {
     if (pending(session).length > 0) this.#restored.add(session);
@@ -44,10 +58,14 @@ export class UndeliveredRetainedTracker {
     const { durable, subscriptions } = session;
     if (sent === undefined || durable === undefined || durable.hasRetained) return;
     this.#sent.delete(session);
-    // Skip subscriptions that were removed or replaced.
-    const paid = sent.filter(({ record }) => subscriptions.get(record.topicFilter)?.record === record);
-    for (const { record, target } of paid) session.hold({ record: { ...record, isRetainedOwed: false }, target });
-    if (paid.length > 0) void session.writeChanges(this.#logger, 'subscriptions');
+    // Skip subscriptions that were removed, or that must get their retained messages again.
+    const complete = sent.flatMap(({ record }) => {
+      const current = subscriptions.get(record.topicFilter)?.record;
+      return current !== undefined && this.#originOf(current) === this.#originOf(record) ? [current] : [];
+    });
+    // The record keeps its identity, because its SUBSCRIBE may still be rolled back.
+    for (const record of complete) session.amend(record, { isRetainedOwed: false });
+    if (complete.length > 0) void session.writeChanges(this.#logger, 'subscriptions');
   }
 }
 

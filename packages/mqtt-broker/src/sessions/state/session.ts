@@ -573,8 +573,11 @@ export class Session implements Consumer {
     return (this.#lastSince?.get(shard) ?? 0) > offset;
   }
 
-  /** Changes which offsets a subscription covers. The record keeps its identity, by which its SUBSCRIBE knows it. */
-  amend(record: Mutable<SubscriptionRecord>, change: Partial<Pick<SubscriptionRecord, 'since' | 'earlier'>>): void {
+  /** Changes a subscription's offsets or mark. The record keeps its identity, by which its SUBSCRIBE knows it. */
+  amend(
+    record: Mutable<SubscriptionRecord>,
+    change: Partial<Pick<SubscriptionRecord, 'since' | 'earlier' | 'isRetainedOwed'>>,
+  ): void {
     const held = this.lookup && this.subscriptions.get(record.topicFilter);
     if (held !== undefined) this.lookup?.delete(held);
     Object.assign(record, change);
