@@ -1,4 +1,4 @@
-// The clock, randomness, the environment and process.exit are each used in one file only, and never in a pure core.
+// The clock, randomness, the environment and process.exit are used only in the places below, and never in a pure core.
 
 import type { Finding } from './finding.js';
 import { dottedName, type SourceFile, type SyntaxNode } from './source-file.js';

@@ -1,4 +1,4 @@
-// The only reader of the process environment in the repository. All other code takes arguments, so that tests, embedded
+// The only file that reads settings from the environment. All other code takes arguments, so that tests, embedded
 // brokers and several servers on one machine have no hidden settings.
 
 import { timeZoneOf } from './time-zone.js';
