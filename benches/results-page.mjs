@@ -1,6 +1,6 @@
 // Updates the generated blocks of the result pages. The summary and the README's table are derived from the others.
 
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
 
 const RESULTS = 'benches/RESULTS.md';
@@ -48,13 +48,18 @@ export function readPages() {
   return Object.fromEntries(PAGES.map((path) => [path, readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')]));
 }
 
+export function writePages(pages) {
+  for (const [path, page] of Object.entries(pages)) writeFileSync(new URL(`../${path}`, import.meta.url), page);
+}
+
 export function withBlock(pages, name, text) {
   const path = pathOf(pages, name);
   return { ...pages, [path]: pages[path].replace(blockOf(name), () => `<!-- ${name} -->\n${text}\n<!-- /${name} -->`) };
 }
 
-export function withSummaries(pages) {
-  return withBlock(withBlock(pages, 'summary', summaryOf(pages)), 'performance', readmeTableOf(pages));
+/** Each row of the summary names its release, unless that is `version`. */
+export function withSummaries(pages, version) {
+  return withBlock(withBlock(pages, 'summary', summaryOf(pages, version)), 'performance', readmeTableOf(pages));
 }
 
 function pathOf(pages, name) {
@@ -63,11 +68,11 @@ function pathOf(pages, name) {
   return path;
 }
 
-function summaryOf(pages) {
+function summaryOf(pages, version) {
   const rows = HEADLINES.map(([title, section, row, peer]) => {
     const [ours, theirs] = [OURS, peer].map((column) => findCell(pages, section, row, column));
-    const isCurrent = releaseOf(pages, section) === releaseOf(pages, 'mqtt');
-    const name = `[${title}](${linkTo(pages, section)})${isCurrent ? '' : ` (${releaseOf(pages, section)})`}`;
+    const release = releaseOf(pages, section);
+    const name = `[${title}](${linkTo(pages, section)})${release === version ? '' : ` (${release})`}`;
     return [name, ours.figure, theirs.figure, theirs.contender, verdictOf(theirs.text)];
   });
   return tableOf([

@@ -6,14 +6,14 @@
 // therefore leaves no process behind and does not affect the next section.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { cpus, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { buildWorkspace } from '../scripts/distribution/artefact.mjs';
 import { manifest, root } from '../scripts/run.mjs';
-import { readPages, withBlock, withSummaries } from './results-page.mjs';
+import { readPages, withBlock, withSummaries, writePages } from './results-page.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
@@ -185,8 +185,7 @@ async function bundleSection(name) {
 function writeResults(name, text) {
   const repeats = /\d–\d/.test(text) ? ` Rounds: ${rounds}.` : ''; // a section that runs once has no ranges
   const line = `Measured on ${new Date().toISOString().slice(0, 10)} with ${environment}.${repeats}`;
-  const pages = withSummaries(withBlock(readPages(), name, `${line}\n\n${text}`));
-  for (const [path, page] of Object.entries(pages)) writeFileSync(join(root, path), page);
+  writePages(withSummaries(withBlock(readPages(), name, `${line}\n\n${text}`), manifest.version));
 }
 
 function describeEnvironment() {

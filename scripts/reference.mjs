@@ -5,6 +5,7 @@
 //   - docs/reference/configuration.md, commands.md and http-api.md
 //   - broker-options.ts, which exposes the broker's options as settings
 //   - option-docs.ts, which shows their descriptions in editors
+//   - the summary in benches/RESULTS.md and the README's table, from the recorded measurements
 //
 // With --check, it writes nothing and exits with 1 if a file is out of date.
 import { execFileSync } from 'node:child_process';
@@ -13,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { readPages, withSummaries } from '../benches/results-page.mjs';
 import { BUNDLED } from './bundling.mjs';
 import { nativeIn } from './native-addons.mjs';
 import { apiReference } from './reference/api-reference.mjs';
@@ -20,6 +22,7 @@ import { commandsReference, earlierCommandsReference } from './reference/command
 import { metricsReference } from './reference/metrics-reference.mjs';
 import { placeholder } from './reference/placeholder.mjs';
 import { processErrors } from './reference/process-errors.mjs';
+import { manifest } from './run.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -47,6 +50,8 @@ try {
   await settleSettings();
   await settleCommands();
   await settle('docs/reference/http-api.md', routesReference);
+  for (const [path, page] of Object.entries(withSummaries(readPages(), manifest.version)))
+    await settle(path, () => page);
 } finally {
   rmSync(scratch, { recursive: true });
 }

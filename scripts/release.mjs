@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { readPages, withSummaries, writePages } from '../benches/results-page.mjs';
 import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './distribution/bundled-runtime.mjs';
 import { canBuildDeb } from './distribution/debian.mjs';
 import { applyChangesets, pendingChangesets, releaseNotes } from './distribution/versioning.mjs';
@@ -74,7 +75,9 @@ function setNextVersion() {
   }
   releaseNotes(root); // refuses an invalid changeset before the recordings change any file
   recordRelease();
-  return applyChangesets(root);
+  const next = applyChangesets(root);
+  writePages(withSummaries(readPages(), next)); // the rows of the previous release must name it
+  return next;
 }
 
 /** Records what later releases must stay compatible with. The release commit has the same code as HEAD. */

@@ -1,21 +1,34 @@
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { confidenceInterval } from '../../../benches/statistics.js';
 
 const { readPages, withBlock, withSummaries } = await import(
   new URL('../../../benches/results-page.mjs', import.meta.url).href
 );
+const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
 const pages = readPages();
 const results = pages['benches/RESULTS.md'];
 
 it("the summary of the benchmark results and the README's table follow the measurements", () => {
-  expect(withSummaries(pages)).toEqual(pages);
+  expect(withSummaries(pages, version)).toEqual(pages);
   expect(results + pages['README.md']).not.toContain('not measured');
+});
+
+it.each([
+  ['2.0.0', { 'one-node': '', 'three-nodes': ' (1.0.0)' }],
+  ['2.1.0', { 'one-node': ' (2.0.0)', 'three-nodes': ' (1.0.0)' }],
+])('in version %s, each row of the summary names its release if that is an earlier one', (current, labels) => {
+  const older = withBlock(pages, 'cluster', 'Measured on 2027-01-01 with 1.0.0');
+  const mixed = withBlock(older, 'mqtt', 'Measured on 2027-01-02 with 2.0.0');
+  const summary = withSummaries(mixed, current)['benches/RESULTS.md'];
+  for (const [anchor, label] of Object.entries(labels))
+    expect(summary).toContain(`200 publishers](#${anchor})${label} |`);
 });
 
 describe('a new measurement', () => {
   const withPeerCell = (cell: string) => {
     const table = `| Measurement | RobustMQ | NATS, always |\n| --- | --- | --- |\n| 200 publishers, messages/s | 12,345 | ${cell} |`;
-    return withSummaries(withBlock(pages, 'cluster', `Measured on 2027-01-01 with 0.1.0\n\n${table}`));
+    return withSummaries(withBlock(pages, 'cluster', `Measured on 2027-01-01 with 0.1.0\n\n${table}`), version);
   };
 
   it.each([
