@@ -439,7 +439,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 10_012,
     seconds: 5,
     file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
-    changes: [["{ ...entry, kind: 'direct', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
+    changes: [["kind: 'direct',\n        at: undefined,\n        stage: 'released',", "stage: 'released',"]],
   },
   {
     name: 'rewind-reuses-packet-id',

@@ -175,8 +175,7 @@ export class AccessStore {
     const found = await this.#meta.get(key);
     const before = found && decodeUser(found.value);
     const hash = before?.hash;
-    const isSame =
-      hash !== undefined && (await newPasswords.run(() => verifyPassword(Buffer.from(password), hash))) === 'equal';
+    const isSame = hash !== undefined && (await newPasswords.run(() => verifyPassword(Buffer.from(password), hash)));
     return { key, found, before, isSame };
   }
 
@@ -230,11 +229,11 @@ export class AccessStore {
     if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
     if (user?.generated && hash !== undefined && fitsQuickHash(given, hash)) return true;
     const isWrong = user?.generated && hash?.kind === 'sha512';
-    const outcome = await httpLogins.run(() => {
+    const isCorrect = await httpLogins.run(() => {
       if (isAbandoned()) throw new MqttError('QUOTA_EXCEEDED', 'the client left before its password was checked');
       return verifyPassword(given, hash && !isWrong ? hash : DUMMY_HASH);
     });
-    if (outcome !== 'equal' || hash === undefined) return false;
+    if (!isCorrect || hash === undefined) return false;
     this.#passwordCache.add(name, given, hash);
     return true;
   }

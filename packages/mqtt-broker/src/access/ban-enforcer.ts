@@ -87,7 +87,7 @@ export class BanEnforcer {
   /** Records that an admitted client has disconnected, and bans the client if it is flapping. */
   ended(clientId: string): void {
     const { clock, logger } = this.#deps;
-    if (this.#detector.ended(clientId, clock.now()) === 'calm') return;
+    if (!this.#detector.ended(clientId, clock.now()).isFlapping) return;
     const { banMs, disconnectsMax, windowMs } = this.#flapping;
     const reason = `flapping: more than ${disconnectsMax} connections ended within ${windowMs} ms`;
     const ban: Ban = { kind: 'client', value: clientId, untilMs: clock.wallTime() + banMs, reason };

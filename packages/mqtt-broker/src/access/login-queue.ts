@@ -87,7 +87,8 @@ export class LoginQueue {
 
   /** A flood of wrong passwords causes no backpressure, which would also delay the clients that need no hash. */
   #reportBacklog(): void {
-    if (this.#successRate < 0.5 || this.#backlogMs <= CONGESTED_MS / 2) this.#backpressure?.report(this, 'clear');
-    else if (this.#backlogMs > CONGESTED_MS) this.#backpressure?.report(this, 'congested');
+    if (this.#successRate < 0.5 || this.#backlogMs <= CONGESTED_MS / 2)
+      this.#backpressure?.report(this, { isCongested: false });
+    else if (this.#backlogMs > CONGESTED_MS) this.#backpressure?.report(this, { isCongested: true });
   }
 }

@@ -34,7 +34,7 @@ describe('A password hash', () => {
     'from %s accepts the right password',
     async (_name, password, text) => {
       const hash = parsePasswordHash(text) ?? fail();
-      expect(await verifyPassword(Buffer.from(password), hash)).toBe('equal');
+      expect(await verifyPassword(Buffer.from(password), hash)).toBe(true);
       expect(formatPasswordHash(hash)).toBe(text);
       expect(isOutdated(hash)).toBe(true);
     },
@@ -43,7 +43,7 @@ describe('A password hash', () => {
 
   it.each(FOREIGN)('from %s rejects other passwords', async (_name, password, text) => {
     const hash = parsePasswordHash(text) ?? fail();
-    expect(await verifyPassword(Buffer.from(`${password}x`), hash)).toBe('different');
+    expect(await verifyPassword(Buffer.from(`${password}x`), hash)).toBe(false);
   });
 
   it('with Argon2 uses the fallback if the OpenSSL of Node lacks Argon2', async () => {
@@ -55,7 +55,7 @@ describe('A password hash', () => {
     Object.defineProperty(crypto, 'argon2', { value: argon2, configurable: true });
     try {
       const [, password, text] = FOREIGN[2];
-      expect(await verifyPassword(Buffer.from(password), parsePasswordHash(text) ?? fail())).toBe('equal');
+      expect(await verifyPassword(Buffer.from(password), parsePasswordHash(text) ?? fail())).toBe(true);
     } finally {
       Reflect.deleteProperty(crypto, 'argon2');
       if (before) Object.defineProperty(crypto, 'argon2', before);

@@ -145,10 +145,10 @@ export function fitsQuickHash(password: Buffer, hash: PasswordHash): boolean {
 const sha512 = (password: Buffer, salt: Buffer): Buffer => createHash('sha512').update(password).update(salt).digest();
 
 /** Must be called from a PasswordHashQueue job. */
-export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<'equal' | 'different'> {
+export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<boolean> {
   const key = await derive(password, hash);
   assert(key.length === hash.key.length, 'the derived key must be as long as the stored key');
-  return timingSafeEqual(key, hash.key) ? 'equal' : 'different';
+  return timingSafeEqual(key, hash.key);
 }
 
 function parseScrypt([N, r, p, ...rest]: readonly string[]): PasswordHash | undefined {

@@ -51,8 +51,8 @@ export interface HandshakeResult {
   readonly frames: FramedTransport;
   /** How many numbered frames from this broker the peer has applied. */
   readonly inForce: number;
-  /** How the payloads of large messages are sent to the peer. */
-  readonly payloads: 'ahead' | 'with their messages';
+  /** Whether the peer accepts large payloads before their messages. */
+  readonly acceptsPayloadsAhead: boolean;
   /** Frames that arrived immediately after the handshake. */
   readonly early: readonly BrokerFrame[];
 }
@@ -188,11 +188,11 @@ class BrokerHandshake {
         this.#next = resolve;
       });
     }
-    const heard = this.#received.shift();
-    assert(heard !== undefined, 'the wait must end with a message');
-    if (heard.refusal === undefined) return heard;
-    const code = heard.again === true ? 'CONNECTION_CLOSED' : 'NOT_AUTHORIZED';
-    throw new MqttError(code, `the peer refused the handshake: ${textOf(heard.refusal)}`);
+    const message = this.#received.shift();
+    assert(message !== undefined, 'the wait must end with a message');
+    if (message.refusal === undefined) return message;
+    const code = message.again === true ? 'CONNECTION_CLOSED' : 'NOT_AUTHORIZED';
+    throw new MqttError(code, `the peer refused the handshake: ${textOf(message.refusal)}`);
   }
 
   #onFrame(frame: BrokerFrame): void {
@@ -216,8 +216,8 @@ class BrokerHandshake {
 }
 
 /** Parses the peer's last handshake message. */
-function agreed({ inForce, payloads }: HandshakeMessage): Pick<HandshakeResult, 'inForce' | 'payloads'> {
-  return { inForce: countOf(inForce), payloads: payloads === 'ahead' ? 'ahead' : 'with their messages' };
+function agreed({ inForce, payloads }: HandshakeMessage): Pick<HandshakeResult, 'inForce' | 'acceptsPayloadsAhead'> {
+  return { inForce: countOf(inForce), acceptsPayloadsAhead: payloads === 'ahead' };
 }
 
 function checkPeer(

@@ -24,8 +24,10 @@ export type FilterChange =
   | { readonly change: 'known'; readonly version?: number | undefined }
   | { readonly change: 'patterns'; readonly patterns: readonly string[] };
 
-/** Whether all peers have received a session's filters from its new broker. */
-export type MigrationKnowledge = 'filtersReceived' | 'filtersUnconfirmed';
+export interface MigrationKnowledge {
+  /** Whether all peers have received a session's filters from its new broker. */
+  readonly haveFilters: boolean;
+}
 
 interface MigratedFilter {
   readonly filter: string;
@@ -87,17 +89,17 @@ export class FilterAnnouncer {
     if (kind === 'kept') this.#advanceVersion(filter);
     const peers = [...this.#peers()];
     if (peers.length === 0) return KNOWN_BY_ALL;
-    const told = new Promise<void>((resolve) => {
+    const confirmed = new Promise<void>((resolve) => {
       const content = encodeFilterChange({ change: 'add', kind, filter });
       let left = peers.length;
-      const onTold = (): void => {
+      const onSettled = (): void => {
         if (--left === 0) resolve();
       };
       for (const peer of peers)
-        peer.send(FrameType.filter, content, kind === 'live' ? 'while-heard' : 'always', onTold);
+        peer.send(FrameType.filter, content, kind === 'live' ? 'while-heard' : 'always', onSettled);
     });
     this.announcing++;
-    const announcing = told.then(() => {
+    const announcing = confirmed.then(() => {
       this.announcing--;
       assert(this.announcing >= 0, 'the announcement count must not be negative');
       if (pending.get(filter) === announcing) pending.delete(filter);

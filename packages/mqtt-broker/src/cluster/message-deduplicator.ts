@@ -17,16 +17,16 @@ export class MessageDeduplicator {
   #known = new Set<string>();
   #older = new Set<string>();
 
-  /** Records the id. Returns `again` if it was seen before. */
-  remember(producerId: string): 'first' | 'again' {
-    if (this.#known.has(producerId) || this.#older.has(producerId)) return 'again';
+  /** Records the id. Returns whether it is new. */
+  addIfNew(producerId: string): boolean {
+    if (this.#known.has(producerId) || this.#older.has(producerId)) return false;
     if (this.#known.size === KNOWN) {
       this.#older = this.#known;
       this.#known = new Set();
     }
     this.#known.add(producerId);
     assert(this.#known.size <= KNOWN, 'the deduplication set must stay bounded');
-    return 'first';
+    return true;
   }
 }
 

@@ -225,8 +225,8 @@ export function createSessionComponents(
     takeover: clientIdTakeover,
     onDeleting: (session, cause) => deletions.beforeSessionEnds(session, cause),
     onReleasing: (session, peers) => {
-      if (peers === 'filtersReceived') retention.beforeHandover(session); // otherwise this copy of the queue may be stale
-      if (peers === 'filtersReceived' && session.keepsInflight && session.durable?.canSaveInflight)
+      if (peers.haveFilters) retention.beforeHandover(session); // otherwise this copy of the queue may be stale
+      if (peers.haveFilters && session.keepsInflight && session.durable?.canSaveInflight)
         deletions.onInflightSaved(session);
       deletions.beforeSessionLeaves(session);
     },

@@ -439,7 +439,7 @@ async function openBroker(
   const clusterId = clusterIdIn(meta);
   // One object, so that each connection holds one reference instead of thirty.
   const connectionDeps: ConnectionDeps = {
-    serves: 'clients',
+    servesBridge: false,
     engine,
     deferredCalls,
     authenticate,

@@ -98,7 +98,7 @@ export function countUp<Key>(counts: Map<Key, number>, key: Key): void {
 
 export interface ConnectionDeps {
   /** Only the bridges of this broker have client ids such as `$bridge/cloud`. */
-  readonly serves: 'clients' | 'a bridge';
+  readonly servesBridge: boolean;
   readonly engine: SessionEngine;
   readonly deferredCalls: DeferredCalls;
   /** `last` is tried after the broker's own authenticators. */

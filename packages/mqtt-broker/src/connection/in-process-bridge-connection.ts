@@ -50,7 +50,7 @@ export function bridgeLinkDeps(
   const authorizer = protectPresence(deferringDeadLetters(engine.streams), engine);
   return {
     ...deps,
-    serves: 'a bridge',
+    servesBridge: true,
     authorizer: new FailClosedAuthorizer({ authorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
     topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),

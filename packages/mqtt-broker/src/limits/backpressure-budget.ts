@@ -8,7 +8,7 @@ interface WaitBudget {
   /** The remaining budget. Negative after a wait that exceeded it. */
   readonly remainingMs: number;
   readonly atMs: number;
-  readonly state: 'waiting' | 'idle';
+  readonly isWaiting: boolean;
 }
 
 /**
@@ -26,7 +26,7 @@ export class BackpressureBudget {
   }
 
   isWaiting(publisher: object): boolean {
-    return this.#budgets.get(publisher)?.state === 'waiting';
+    return this.#budgets.get(publisher)?.isWaiting === true;
   }
 
   /**
@@ -40,16 +40,16 @@ export class BackpressureBudget {
       ? Math.min(ALLOWED_MS, known.remainingMs + (atMs - known.atMs) * REFILL_RATE)
       : ALLOWED_MS;
     if (remainingMs <= 0) return 'spent';
-    this.#budgets.set(publisher, { remainingMs, atMs, state: 'waiting' });
+    this.#budgets.set(publisher, { remainingMs, atMs, isWaiting: true });
     return 'waits';
   }
 
   /** `freeMs` is the part of the wait that is not charged to the budget. */
   end(publisher: object, freeMs: number): void {
     const begun = this.#budgets.get(publisher);
-    if (begun?.state !== 'waiting') return;
+    if (!begun?.isWaiting) return;
     const atMs = this.#clock.now();
     const remainingMs = begun.remainingMs - Math.max(0, atMs - begun.atMs - freeMs);
-    this.#budgets.set(publisher, { remainingMs, atMs, state: 'idle' });
+    this.#budgets.set(publisher, { remainingMs, atMs, isWaiting: false });
   }
 }

@@ -182,7 +182,7 @@ export class BackpressureGate {
   }
 
   release(publisher: PausablePublisher): void {
-    if (this.forget(publisher) === 'waited') publisher.releaseReading(this);
+    if (this.forget(publisher)) publisher.releaseReading(this);
   }
 
   /** Resumes all publishers, regardless of the backlog's size. */
@@ -193,12 +193,12 @@ export class BackpressureGate {
     });
   }
 
-  /** Removes a publisher without resuming it, for example when its connection has closed. */
-  forget(publisher: PausablePublisher): 'waited' | 'unknown' {
+  /** Removes a publisher without resuming it, for example when its connection has closed. Returns whether it waited. */
+  forget(publisher: PausablePublisher): boolean {
     const wasEntering = this.#entering?.delete(publisher);
-    if (!this.#waiting?.delete(publisher) && !wasEntering) return 'unknown';
+    if (!this.#waiting?.delete(publisher) && !wasEntering) return false;
     this.kind.allowances?.end(publisher, this.#freeMs);
-    return 'waited';
+    return true;
   }
 
   close(): void {

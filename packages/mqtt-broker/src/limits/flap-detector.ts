@@ -27,17 +27,17 @@ export class FlapDetector {
   }
 
   /** Records the disconnect of an admitted client, and returns whether the client is flapping. */
-  ended(clientId: string, nowMs: number): 'flapping' | 'calm' {
+  ended(clientId: string, nowMs: number): { readonly isFlapping: boolean } {
     const { disconnectsMax, windowMs } = this.#options;
-    if (disconnectsMax === 0) return 'calm';
+    if (disconnectsMax === 0) return { isFlapping: false };
     const known = this.#watched.get(clientId);
     if (known === undefined || nowMs - known.sinceMs >= windowMs) {
       this.#watched.set(clientId, { sinceMs: nowMs, ends: 1 });
-      return 'calm';
+      return { isFlapping: false };
     }
     known.ends++;
-    if (known.ends <= disconnectsMax) return 'calm';
+    if (known.ends <= disconnectsMax) return { isFlapping: false };
     this.#watched.delete(clientId); // counting restarts after the ban
-    return 'flapping';
+    return { isFlapping: true };
   }
 }

@@ -7,9 +7,9 @@ export class LoginBackpressure {
     return this.#congested.size > 0;
   }
 
-  report(source: object, state: 'congested' | 'clear'): void {
+  report(source: object, { isCongested }: { readonly isCongested: boolean }): void {
     const wasOn = this.isOn;
-    if (state === 'congested') this.#congested.add(source);
+    if (isCongested) this.#congested.add(source);
     else this.#congested.delete(source);
     if (this.isOn !== wasOn) for (const watcher of this.#watchers) watcher();
   }

@@ -42,7 +42,7 @@ export class TimerWheel {
   #startMs: number;
   #timer: Timer | undefined;
   /** An empty wheel is at rest: it has no timer, and the tick does not advance. */
-  #state: 'idle' | 'running' = 'idle';
+  #isRunning = false;
   #count = 0;
   /** The current tick. Connections record it when they receive data. */
   tick = 0;
@@ -65,7 +65,7 @@ export class TimerWheel {
   /** Schedules or reschedules the deadline to fire in `ticks` ticks. */
   set(deadline: Deadline, ticks: number): void {
     assert(ticks > 0, 'a deadline must be in the future');
-    if (this.#state === 'idle') this.#wakeUp();
+    if (!this.#isRunning) this.#wakeUp();
     this.cancel(deadline);
     this.#link(deadline, this.tick + ticks);
     this.#count++;
@@ -85,7 +85,7 @@ export class TimerWheel {
   }
 
   #wakeUp(): void {
-    this.#state = 'running';
+    this.#isRunning = true;
     this.tick = Math.max(this.tick, this.#tickOfNow());
     this.#arm();
   }
@@ -106,7 +106,7 @@ export class TimerWheel {
   }
 
   #arm(): void {
-    assert(this.#state === 'running', 'an idle wheel must have no timer');
+    assert(this.#isRunning, 'an idle wheel must have no timer');
     const nextTickMs = this.#startMs + (this.tick + 1) * TICK_MS;
     // Node rounds a delay down, and a timer that fires early costs a second wake-up.
     this.#timer = this.#clock.setTimer(Math.ceil(nextTickMs - this.#clock.now()), () => this.#onTick());
@@ -131,7 +131,7 @@ export class TimerWheel {
     assert(this.tick <= this.#tickOfNow(), 'a deadline must not fire early');
     this.#visit(this.#slots[this.tick % SLOTS] as SlotHead); // the index is below SLOTS
     if (this.#count > 0) this.#arm();
-    else this.#state = 'idle';
+    else this.#isRunning = false;
   }
 
   #visit(head: SlotHead): void {

@@ -74,7 +74,7 @@ export class FrameDecoder extends FrameReader {
   readonly #handler: ServerPacketHandler;
   readonly #options: ResolvedFrameDecoderOptions;
   readonly #pace: DecoderPace | undefined;
-  #phase: 'awaiting CONNECT' | 'connected' = 'awaiting CONNECT';
+  #awaitsConnect = true;
   #version: ProtocolVersion | undefined;
   /** The error message for a client that uses a protocol other than MQTT. */
   #foreign: string | undefined;
@@ -96,7 +96,7 @@ export class FrameDecoder extends FrameReader {
 
   /** Switches to the full size limits after CONNECT has been accepted. */
   acceptConnect(): void {
-    assert(this.#phase === 'connected', 'admission must follow CONNECT');
+    assert(!this.#awaitsConnect, 'admission must follow CONNECT');
     this.limits = { packetBytesMax: this.#options.packetBytesMax, pausedBytesMax: this.#options.pausedBytesMax };
   }
 
@@ -126,7 +126,7 @@ export class FrameDecoder extends FrameReader {
   }
 
   push(chunk: Buffer): FrameReaderState {
-    if (this.#phase === 'awaiting CONNECT' && (chunk[0] ?? 0) >> 4 !== PacketType.connect)
+    if (this.#awaitsConnect && (chunk[0] ?? 0) >> 4 !== PacketType.connect)
       this.#foreign = foreignProtocolOf(chunk)?.why;
     return this.pushChunk(chunk);
   }
@@ -137,7 +137,7 @@ export class FrameDecoder extends FrameReader {
 
   protected acceptFirstByte(first: number): void {
     const type = first >> 4;
-    if (this.#phase === 'awaiting CONNECT') {
+    if (this.#awaitsConnect) {
       if (type !== PacketType.connect)
         throw protocolError(this.#foreign ?? 'the first packet is not CONNECT', 'MQTT-3.1.0-1');
       return; // the flags depend on the version; see #connect
@@ -210,7 +210,7 @@ export class FrameDecoder extends FrameReader {
     const packet = decodeConnect(reader, { propertyCountMax, onVersion });
     if (flags !== 0 && packet.protocolVersion !== 3 && !handler.toleratesFlags())
       throw wrongFlags(PacketType.connect, flags);
-    this.#phase = 'connected';
+    this.#awaitsConnect = false;
     this.#context = {
       version: packet.protocolVersion,
       place: PropertyScope.publishFromClient,

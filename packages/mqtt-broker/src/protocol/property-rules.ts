@@ -47,7 +47,7 @@ export interface PropertyRule {
   readonly section: string;
   /** Smaller values are a protocol error. */
   readonly min: number;
-  readonly repeats: 'once' | 'many';
+  readonly isRepeatable: boolean;
 }
 
 const P = PropertyScope;
@@ -57,7 +57,7 @@ const HANDSHAKE = P.connect | P.connack;
 const ACKS = P.puback | P.pubrec | P.pubrel | P.pubcomp;
 const ANYWHERE = 0x1_ffff;
 
-type Details = Partial<Pick<PropertyRule, 'min' | 'repeats'>>;
+type Details = Partial<Pick<PropertyRule, 'min' | 'isRepeatable'>>;
 type Row = readonly [number, keyof Properties, PropertyEncoding, number, string, Details?];
 
 const ROWS: readonly Row[] = [
@@ -74,7 +74,7 @@ const ROWS: readonly Row[] = [
     'variable byte integer',
     PUBLISH | P.subscribe,
     '3.8.2.1.2',
-    { min: 1, repeats: 'many' },
+    { min: 1, isRepeatable: true },
   ],
   [17, 'sessionExpiryInterval', 'u32', HANDSHAKE | P.disconnectFromClient, '3.1.2.11.2'],
   [18, 'assignedClientIdentifier', 'text', P.connack, '3.2.2.3.7'],
@@ -98,7 +98,7 @@ const ROWS: readonly Row[] = [
   [35, 'topicAlias', 'u16', PUBLISH, '3.3.2.3.4', { min: 1 }],
   [36, 'maximumQoS', 'flag', P.connack, '3.2.2.3.4'],
   [37, 'retainAvailable', 'flag', P.connack, '3.2.2.3.5'],
-  [38, 'userProperties', 'text pair', ANYWHERE, '3.3.2.3.7', { repeats: 'many' }],
+  [38, 'userProperties', 'text pair', ANYWHERE, '3.3.2.3.7', { isRepeatable: true }],
   [39, 'maximumPacketSize', 'u32', HANDSHAKE, '3.1.2.11.4', { min: 1 }],
   [40, 'wildcardSubscriptionAvailable', 'flag', P.connack, '3.2.2.3.11'],
   [41, 'subscriptionIdentifiersAvailable', 'flag', P.connack, '3.2.2.3.12'],
@@ -113,7 +113,7 @@ export const PROPERTY_RULES: readonly PropertyRule[] = ROWS.map(([id, name, enco
   scopes: scopes,
   section: `MQTT5 §${section}`,
   min: details?.min ?? 0,
-  repeats: details?.repeats ?? 'once',
+  isRepeatable: details?.isRepeatable ?? false,
 }));
 
 /** The rules indexed by identifier, with undefined for unassigned identifiers. */

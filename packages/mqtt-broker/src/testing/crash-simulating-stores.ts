@@ -34,7 +34,7 @@ const turn = () => new Promise<void>((resolve) => systemClock.setImmediate(resol
 export class KillableStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #inner: ShardStorage;
-  #life: 'alive' | 'killed' = 'alive';
+  #isKilled = false;
   /** While set, appends fail with this code and store nothing. */
   failAppends: 'DISK_FULL' | 'UNAVAILABLE' | undefined;
 
@@ -60,16 +60,16 @@ export class KillableStorage extends ShardStorage {
   }
 
   kill(): void {
-    this.#life = 'killed';
+    this.#isKilled = true;
   }
 
   /** Runs a call. Never settles if kill() is called before the call completes. */
   async #pass<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#life === 'killed') return never();
+    if (this.#isKilled) return never();
     try {
       return await call();
     } finally {
-      if (this.#life === ('killed' as string)) await never(); // it may have been killed during the call
+      if (this.#isKilled) await never(); // it may have been killed during the call
     }
   }
 
@@ -163,7 +163,7 @@ export class KillableStorage extends ShardStorage {
 
 export class KillableMeta implements MetaClient {
   readonly #inner: MetaClient;
-  #life: 'alive' | 'killed' = 'alive';
+  #isKilled = false;
   /**
    * The outcome of transactions. `refused`: they fail without effect. `lost`: they are applied but report a failure.
    * `late`: they report a failure, and applyLate() applies them.
@@ -171,8 +171,8 @@ export class KillableMeta implements MetaClient {
   answers: 'given' | 'refused' | 'lost' | 'late' = 'given';
   readonly #late: (() => Promise<unknown>)[] = [];
 
-  /** `lost`: simulates quorum loss. Every call fails, and no lease expires. */
-  majority: 'there' | 'lost' = 'there';
+  /** False simulates quorum loss. Every call fails, and no lease expires. */
+  hasQuorum = true;
 
   /** Without a quorum, calls await this function and then fail, unless the quorum is restored by then. */
   patience = async (): Promise<void> => {};
@@ -185,17 +185,17 @@ export class KillableMeta implements MetaClient {
   }
 
   kill(): void {
-    this.#life = 'killed';
+    this.#isKilled = true;
   }
 
   async #pass<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#life === 'killed') return never();
-    if (this.majority === 'lost') {
+    if (this.#isKilled) return never();
+    if (!this.hasQuorum) {
       await this.patience();
-      if (this.majority !== ('there' as string)) throw new MetaError('UNAVAILABLE', 'failure injected by a test');
+      if (!this.hasQuorum) throw new MetaError('UNAVAILABLE', 'failure injected by a test');
     }
     const result = await call();
-    return this.#life === ('killed' as string) ? never() : result; // it may have been killed during the call
+    return this.#isKilled ? never() : result; // it may have been killed during the call
   }
 
   get: MetaClient['get'] = (...given) =>
@@ -219,7 +219,7 @@ export class KillableMeta implements MetaClient {
     });
   grantLease: MetaClient['grantLease'] = (...given) => this.#pass(() => this.#inner.grantLease(...given));
   keepLeaseAlive: MetaClient['keepLeaseAlive'] = async (...given) => {
-    if (this.#life === 'alive' && this.majority === 'lost') await this.#inner.keepLeaseAlive(...given);
+    if (!this.#isKilled && !this.hasQuorum) await this.#inner.keepLeaseAlive(...given);
     return await this.#pass(() => this.#inner.keepLeaseAlive(...given));
   };
   revokeLease: MetaClient['revokeLease'] = (...given) => this.#pass(() => this.#inner.revokeLease(...given));

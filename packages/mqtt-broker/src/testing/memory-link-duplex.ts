@@ -4,22 +4,22 @@ import type { MemoryLink } from './memory-transport.js';
 /** Wraps the client end of a MemoryLink in a Node.js stream. */
 export class MemoryLinkDuplex extends Duplex {
   readonly #link: MemoryLink;
-  #reading: 'flowing' | 'full' = 'flowing';
+  #isFull = false;
 
   constructor(link: MemoryLink) {
     super({ allowHalfOpen: false });
     this.#link = link;
     link.onBytes((bytes) => {
       if (this.push(Buffer.from(bytes))) return; // copied because the client may decode it in place
-      this.#reading = 'full';
+      this.#isFull = true;
       link.freeze();
     });
     void link.closed.then(() => this.push(null));
   }
 
   override _read(): void {
-    if (this.#reading === 'flowing') return;
-    this.#reading = 'flowing';
+    if (!this.#isFull) return;
+    this.#isFull = false;
     this.#link.thaw();
   }
 

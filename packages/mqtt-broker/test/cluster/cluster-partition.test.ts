@@ -166,7 +166,7 @@ it.each([
   ['', 0, 14_000],
   [' and stood still for a minute', 60_000, 3_500],
 ])('A broker that is partitioned%s stops after waiting a while for its peers', async (_, stoodStillMs, listensMs) => {
-  b.meta.majority = 'lost';
+  b.meta.hasQuorum = false;
   cluster.part(b);
   cluster.clock.standStill(stoodStillMs);
   await cluster.pass(listensMs);
@@ -177,8 +177,8 @@ it.each([
 });
 
 describe('While the metadata is unavailable to all brokers', () => {
-  const majority = (is: 'there' | 'lost') => {
-    for (const { meta } of [a, b, c]) meta.majority = is;
+  const setQuorum = ({ hasQuorum }: { hasQuorum: boolean }) => {
+    for (const { meta } of [a, b, c]) meta.hasQuorum = hasQuorum;
   };
   const seconds = async (count: number) => {
     for (let second = 0; second < count; second++) await cluster.pass(1_000);
@@ -207,9 +207,9 @@ describe('While the metadata is unavailable to all brokers', () => {
             expect(received.filter((message) => message.topic === topic).map((one) => one.payload)).toEqual(sent);
           }
     };
-    majority('lost');
+    setQuorum({ hasQuorum: false });
     while (sent.length < 30) await publish();
-    majority('there');
+    setQuorum({ hasQuorum: true });
     await seconds(20);
     await publish();
     expect([cluster.lost, lists()]).toEqual([[], listed]);
@@ -224,14 +224,14 @@ describe('While the metadata is unavailable to all brokers', () => {
     await cluster.during(left.disconnect());
     await seconds(2);
     for (const { meta } of [a, b, c]) meta.patience = () => pause(cluster.clock, 10_000);
-    majority('lost');
+    setQuorum({ hasQuorum: false });
     await expect(cluster.connect(a, durable('left'))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     for (const life of [b, c, a, b]) {
       const sinceMs = cluster.clock.now();
       await expect(cluster.connect(life, durable('left'))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
       expect(cluster.clock.now() - sinceMs).toBeLessThanOrEqual(2_000);
     }
-    majority('there');
+    setQuorum({ hasQuorum: true });
     await seconds(3);
     const publisher = await cluster.connect(c, { clientId: 'p' });
     publisher.publish('t', 'x');
@@ -253,7 +253,7 @@ describe('While the metadata is unavailable to all brokers', () => {
       await seconds(2);
       for (const { meta } of [a, b, c])
         meta.patience = async () => {
-          for (let ms = 0; ms < 10_000 && meta.majority === 'lost'; ms += 250) await pause(cluster.clock, 250);
+          for (let ms = 0; ms < 10_000 && !meta.hasQuorum; ms += 250) await pause(cluster.clock, 250);
         };
     };
 
@@ -275,7 +275,7 @@ describe('While the metadata is unavailable to all brokers', () => {
     it.each([0, 1_000, 2_000])('clients get "unavailable" within 5 s (%i ms later)', async (laterMs) => {
       await prepare();
       await cluster.pass(laterMs);
-      majority('lost');
+      setQuorum({ hasQuorum: false });
       const waiting: ReturnType<typeof comeBack> = [];
       for (const round of rounds) {
         waiting.push(...comeBack(round));
@@ -290,13 +290,13 @@ describe('While the metadata is unavailable to all brokers', () => {
       async (laterMs) => {
         await prepare();
         await cluster.pass(laterMs);
-        majority('lost');
+        setQuorum({ hasQuorum: false });
         const waiting: ReturnType<typeof comeBack> = [];
         for (const round of rounds.slice(0, 3)) {
           waiting.push(...comeBack(round));
           await seconds(1);
         }
-        majority('there');
+        setQuorum({ hasQuorum: true });
         const heard = await cluster.during(Promise.all(waiting), 50);
         expect(heard.filter(({ outcome }) => outcome !== 'let in')).toEqual([]);
       },
@@ -309,7 +309,7 @@ describe('While the metadata is unavailable to all brokers', () => {
     left.subscribe('t');
     await cluster.pass(50);
     await cluster.during(left.disconnect());
-    majority('lost');
+    setQuorum({ hasQuorum: false });
     await seconds(15);
     for (const life of [a, b, c])
       for (const clientId of ['left', 'new'])
@@ -321,7 +321,7 @@ describe('While the metadata is unavailable to all brokers', () => {
     await seconds(15);
     expect(kept.sessionPresent).toBe(true);
     expect([kept.log, live.log]).toEqual([['suback 1 0x80'], ['suback 1 0x01']]);
-    majority('there');
+    setQuorum({ hasQuorum: true });
     await seconds(5);
     kept.subscribe('t');
     const again = await cluster.connect(c, durable('left'));

@@ -156,7 +156,7 @@ it('A valid packet with values at their limits passes every later step, at any a
     const own = { publisherId: '', publishedAtMs: NOW_MS, expiresAtMs: undefined };
     const reason = describeFailure(rejectionOf(ReasonCode.unspecifiedError, rejection) as Failure);
     const failed = { name: group, message: stored, reason, attempts: U32_MAX };
-    const letter = throughStorage({ ...toDeadLetter(failed, 'whole'), ...own });
+    const letter = throughStorage({ ...toDeadLetter(failed), ...own });
     expectDelivered(read(letter), letter);
     const restored = fromDeadLetter(group, letter);
     if (restored === undefined)

@@ -43,7 +43,7 @@ type Found = Map<FilterOffsets, OffsetRanges>;
 export class BacklogScan {
   readonly #deps: BacklogScanDeps;
   readonly #ended = new AbortController();
-  #state: 'idle' | 'running' = 'idle';
+  #isRunning = false;
   #isRequested = false;
 
   constructor(deps: BacklogScanDeps) {
@@ -54,11 +54,11 @@ export class BacklogScan {
   /** Scans the ranges that have been added so far, unless close() is called. Logs failures and retries. */
   async run(): Promise<void> {
     this.#isRequested = true;
-    if (this.#state === 'running') return;
-    this.#state = 'running';
+    if (this.#isRunning) return;
+    this.#isRunning = true;
     do await this.#scanAll();
     while (this.#needsRescan());
-    this.#state = 'idle';
+    this.#isRunning = false;
   }
 
   /** Returns whether another scan is requested and needed. Sessions that merely keep arriving do not repeat it. */

@@ -91,8 +91,9 @@ export class SessionFactory {
       stored === undefined
         ? this.#newWriter
         : (session: Session) => new SessionRecordWriter(this.#deps, session, stored);
-    const record = stored === undefined ? 'none' : 'kept';
-    if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
+    const isStored = stored !== undefined;
+    if (lifetime === 'transient')
+      return new Session({ clientId, isStored, writer, lifetime, delivery: this.#transient });
     assert(positions.length <= this.#deps.shards.ids.length, 'a cursor must be in a message shard');
     const deliveries = [...(recovered?.outbound.values() ?? [])];
     const nextPacketId = saved?.nextPacketId ?? this.#nextPacketIdOf(stored);
@@ -101,7 +102,7 @@ export class SessionFactory {
     const from = imported ? { ...found, ...withImportedQueue(found, imported, committed[0] ?? 0) } : found;
     return new Session({
       clientId,
-      record,
+      isStored,
       writer,
       lifetime,
       delivery: (session) => new PersistentSessionDelivery(new SessionContext(this.#deps, session), from),

@@ -91,7 +91,8 @@ beforeEach(() => {
       onDetached: async () => call('detached')(),
       onEnded: step('deleted', 'cleanup'),
       onUnlinked: () => {},
-      onReleased: (_: Session, peers: string) => calls.push(`released, ${peers}`),
+      onReleased: (_: Session, { haveFilters }: { haveFilters: boolean }) =>
+        calls.push(`released, ${haveFilters ? 'filtersReceived' : 'filtersUnconfirmed'}`),
     },
     wills,
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } }),
@@ -121,8 +122,8 @@ function newSession(lifetime: Session['lifetime'] = 'durable', clientId = 'c'): 
   return new Session({
     clientId,
     lifetime,
-    record: stored === undefined ? 'none' : 'kept',
-    writer: (session) => new SessionRecordWriter(deps, session, { revision, subscriptionsAre: 'apart' }),
+    isStored: stored !== undefined,
+    writer: (session) => new SessionRecordWriter(deps, session, { revision, hasInlineSubscriptions: false }),
     delivery: () => ({ detach: call('delivery detached'), end: call('delivery ended') }) as never,
   });
 }

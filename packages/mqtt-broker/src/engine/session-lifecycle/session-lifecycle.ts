@@ -566,7 +566,7 @@ export class SessionLifecycle {
     }
     switch (outcome.is) {
       case 'taken':
-        return this.release(session, 'filtersReceived');
+        return this.release(session, { haveFilters: true });
       case 'fenced':
         return this.release(session);
       case 'unsent':
@@ -656,7 +656,7 @@ export class SessionLifecycle {
   }
 
   /** Removes a session that a peer owns, or whose record is gone. Its stored state remains. */
-  release(session: Session, peers: MigrationKnowledge = 'filtersUnconfirmed'): void {
+  release(session: Session, peers: MigrationKnowledge = { haveFilters: false }): void {
     const cause = this.#uncertainEnds.get(session);
     if (cause !== undefined && session.writer.isFoundRemoved) this.#recordDiscards(session, cause);
     else this.#deps.onReleasing(session, peers);

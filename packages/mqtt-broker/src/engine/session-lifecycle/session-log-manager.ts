@@ -38,7 +38,7 @@ const NOTHING: RecoveredLog = {
   messageEnds: 0,
   scannedBytes: 0,
   highestEpoch: 0,
-  places: 'true',
+  needsSnapshot: false,
 };
 
 export class SessionLogManager {
@@ -56,7 +56,7 @@ export class SessionLogManager {
     const { storage, shards, onProgress } = this.#deps;
     const id = await storage.createShard(this.#nameOf(epoch), { cleanup: 'keep' });
     const { end } = await storage.describeShard(id);
-    if (epoch !== STANDALONE_EPOCH) return { ...NOTHING, places: 'lowered', id, end };
+    if (epoch !== STANDALONE_EPOCH) return { ...NOTHING, needsSnapshot: true, id, end };
     const inherited = await loadSessions(store, shards.ends, onProgress);
     return { ...(await this.#recoverAll(id, inherited)), inherited, id, end };
   }
@@ -80,8 +80,8 @@ export class SessionLogManager {
     for (const [epoch, since] of byHolder)
       for (const [clientId, session] of (await this.recover(epoch, (one) => since.get(one))).sessions)
         sessions.set(clientId, session);
-    const places = byHolder.size === 0 ? own.places : 'lowered';
-    return { ...own, sessions, places };
+    const needsSnapshot = byHolder.size > 0 || own.needsSnapshot;
+    return { ...own, sessions, needsSnapshot };
   }
 
   /** Reads the session log of a stopped broker. Errors: StorageError. */

@@ -68,7 +68,7 @@ export class SessionRecovery {
   }
 
   /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
-  async run({ inherited, sessions: recovered, places, highestEpoch }: OpenedLog): Promise<void> {
+  async run({ inherited, sessions: recovered, needsSnapshot, highestEpoch }: OpenedLog): Promise<void> {
     const { clock, tickets, lifecycle, checkpoints, snapshot, onProgress } = this.#deps;
     if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
     // A new session with a lower epoch would inherit the logged handshakes of its client id. Epochs also serve as
@@ -77,7 +77,7 @@ export class SessionRecovery {
     // The epochs just above the logged ones may identify earlier wills, and must stay unused if the clock is set back.
     if (!isAhead && highestEpoch > 0)
       tickets.highest = Math.max(tickets.highest, highestEpoch, Math.floor(clock.wallTime()));
-    if (places === 'lowered' || isAhead) await snapshot();
+    if (needsSnapshot || isAhead) await snapshot();
     await this.#claimFromFormerCluster();
     await lifecycle.startTimers(onProgress);
   }
@@ -131,7 +131,7 @@ export class SessionRecovery {
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#deps.subscriptions.restore(session, subscriptions);
     checkpoints.restoreSession(session, resume);
-    if (stored.subscriptionsAre === 'apart') {
+    if (!stored.hasInlineSubscriptions) {
       session.takeUnsaved(); // unchanged since they were stored
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     }

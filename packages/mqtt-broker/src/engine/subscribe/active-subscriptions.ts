@@ -396,10 +396,10 @@ export class ActiveSubscriptions {
   }
 
   /** Removes the subscriptions locally, because the session has moved to a peer. */
-  release(session: Session, peerKnowledge: MigrationKnowledge): void {
+  release(session: Session, peers: MigrationKnowledge): void {
     const { replays, announcer, clock } = this.#deps;
     replays.release(session);
-    for (const held of peerKnowledge === 'filtersReceived' ? [] : session.subscriptions.values()) {
+    for (const held of peers.haveFilters ? [] : session.subscriptions.values()) {
       const kind = this.#kindOf(session, held);
       if (held.target.kind !== 'replay' && kind !== 'live') announcer.leave(held.target.filter, kind, clock.now());
     }

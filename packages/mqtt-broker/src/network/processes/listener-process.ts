@@ -120,7 +120,7 @@ export class ListenerProcess {
       else if (order.what === 'renew') await this.#listeners.get(listener)?.renew?.();
       else if (order.what === 'close') await this.#listeners.get(listener)?.close();
       else if (order.what === 'read') await this.#untilRead();
-      else this.#backpressure.report(this, order.what);
+      else this.#backpressure.report(this, { isCongested: order.what === 'congested' });
       this.#report({ what: 'done', order: number, address: addressOf(this.#listeners.get(listener)) });
     } catch (error) {
       const isTaken = error instanceof MqttError && error.code === 'ADDRESS_IN_USE';

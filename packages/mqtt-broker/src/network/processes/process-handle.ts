@@ -80,7 +80,7 @@ export class ProcessHandle {
   lostClients = 0;
   cpuSeconds = 0;
   residentBytes = 0;
-  #state: 'running' | 'ended' = 'running';
+  #hasEnded = false;
   #lastOrder = 0;
   #missedReports = 0;
   /** The reason, if this server killed the process. */
@@ -141,7 +141,7 @@ export class ProcessHandle {
 
   /** Sends a command. Resolves when the process has executed it or has exited. */
   order(order: OrderOf<Order['what']>): Promise<ListenerAddress | undefined> {
-    if (this.#state === 'ended') return Promise.resolve(undefined);
+    if (this.#hasEnded) return Promise.resolve(undefined);
     return new Promise((resolve, reject) => {
       const number = ++this.#lastOrder;
       this.#waiting.set(number, { resolve, reject });
@@ -179,7 +179,7 @@ export class ProcessHandle {
   }
 
   kill(because: string): void {
-    if (this.#state === 'ended') return;
+    if (this.#hasEnded) return;
     this.#killedBecause = because;
     this.#process.kill();
   }
@@ -187,7 +187,7 @@ export class ProcessHandle {
   /** Checks heartbeats. Counts timer ticks instead of elapsed time, because a stalled server cannot read heartbeats. */
   #watch(): void {
     this.#deps.clock.setTimer(ALIVE_EVERY_MS, () => {
-      if (this.#state === 'ended') return;
+      if (this.#hasEnded) return;
       this.#missedReports++;
       if (this.#missedReports <= MISSED_REPORTS_MAX) this.#watch();
       else this.kill(`it did not respond for ${(MISSED_REPORTS_MAX * ALIVE_EVERY_MS) / 1000} s, and was killed`);
@@ -265,8 +265,8 @@ export class ProcessHandle {
 
   /** Closes all client connections after the channel has closed or the process has exited. */
   #end(): void {
-    if (this.#state === 'ended') return;
-    this.#state = 'ended';
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#counted.link.destroy();
     for (const listener of this.#throttled) this.#onThrottle(listener, 'ended');
     const clients = [...this.#clients.values()];

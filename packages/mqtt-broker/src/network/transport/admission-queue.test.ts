@@ -19,7 +19,7 @@ import { type HoldSocketDeps, holdSocket } from './hold-socket.js';
 function setUp(logins: 'congested' | 'clear' | 'no credits', { isPortShared = false } = {}) {
   const [clock, backpressure] = [new ManualClock(), new LoginBackpressure()];
   const [started, refusals]: [string[], string[]] = [[], []];
-  if (logins === 'congested') backpressure.report(clock, logins);
+  if (logins === 'congested') backpressure.report(clock, { isCongested: true });
   const grants: (() => void)[] = [];
   const allowance = logins === 'no credits' ? new LoginAllowance((grant) => grants.push(grant)) : undefined;
   for (let i = 0; i < CREDITS_MAX; i++) allowance?.take();
@@ -55,7 +55,7 @@ function setUp(logins: 'congested' | 'clear' | 'no credits', { isPortShared = fa
     if (hello !== undefined) socket.write(hello);
     return socket;
   };
-  const clear = () => backpressure.report(clock, 'clear');
+  const clear = () => backpressure.report(clock, { isCongested: false });
   const grant = () => grants.shift()?.();
   return { backpressure, events, grant, clock, queue, throttle, listening, started, refusals, arrive, clear };
 }
@@ -199,7 +199,7 @@ it.each(PORTS)('ends a throttling although sockets wait for passwords: %j', asyn
   throttle.onOverload();
   arrive('hello');
   await settle();
-  backpressure.report(clock, 'congested');
+  backpressure.report(clock, { isCongested: true });
   for (let half = 0; half < 2; half++) {
     arrive('hello');
     await settle();

@@ -63,19 +63,19 @@ export class LiveSetCollector {
   }
 
   /** Adds the pins of all readers. Unless it resolves with `complete`, the sets must not be used. */
-  async collect(sets: LiveSets): Promise<'complete' | 'incomplete'> {
+  async collect(sets: LiveSets): Promise<{ readonly isComplete: boolean }> {
     this.refusal = undefined;
-    if (!this.isReady) return 'incomplete';
+    if (!this.isReady) return { isComplete: false };
     const round = ++this.#round;
     const brokers = this.#brokers;
     const askAll = async (request: RoundRequest) =>
       (await Promise.all(brokers.map((epoch) => this.#ask(epoch, request, sets)))).every((step) => step === 'done');
     const loaded = [...this.#deps.groupCoordinator.owners()];
-    if (!(await askAll({ step: 'begin', round, brokers, shards: [...sets.keys()] }))) return 'incomplete';
+    if (!(await askAll({ step: 'begin', round, brokers, shards: [...sets.keys()] }))) return { isComplete: false };
     await this.#addKeyedGroups(sets, loaded);
     await this.#addStoredGroups(sets, new Set(loaded.map(({ consumer }) => consumer)));
     const isComplete = (await askAll({ step: 'collect', round })) && this.#deps.participant.isReady(brokers);
-    return isComplete ? 'complete' : 'incomplete';
+    return { isComplete };
   }
 
   /** Errors: TypeError, SyntaxError. */

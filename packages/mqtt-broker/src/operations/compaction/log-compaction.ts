@@ -130,9 +130,9 @@ export class LogCompaction {
       );
     const sets = new Map(due.map(({ shard, live }) => [shard, live]));
     if (!isValid()) return;
-    const outcome = await collector.collect(sets);
-    this.#failure = outcome === 'complete' ? undefined : collector.refusal;
-    if (outcome === 'incomplete') return;
+    const { isComplete } = await collector.collect(sets);
+    this.#failure = isComplete ? undefined : collector.refusal;
+    if (!isComplete) return;
     // A backup that starts after this check needs nothing that the live sets omit.
     for (const one of await this.#allowedByBackup(due))
       await this.#compact(one, isValid).catch((error: unknown) => this.#onFailed(error));

@@ -391,7 +391,7 @@ export class DelayedPublisher {
       }
       const due = taken.filter((entry) => !this.#retryQueue.takes(entry));
       const sharesTopic = new Set(due.map(({ topicHash }) => topicHash)).size < due.length;
-      const pace = sharesTopic && (await this.#mayLackSpace(due)) ? 'serial' : 'concurrent';
+      const isSerial = sharesTopic && (await this.#mayLackSpace(due));
       const read = await store.read(due);
       const diskFull = read.some(needsSpaceFirst) ? await this.#deps.retained.diskFullError() : undefined;
       const nowMs = clock.wallTime();
@@ -406,7 +406,7 @@ export class DelayedPublisher {
         const waits = diskFull !== undefined && needsSpaceFirst(at(read, i));
         ofTopic.push({ entry, read: waits ? { status: 'rejected', reason: diskFull } : at(read, i) });
       }
-      await Promise.all([...byTopic.values()].map((ofTopic) => this.#fireInOrder(ofTopic, pace)));
+      await Promise.all([...byTopic.values()].map((ofTopic) => this.#fireInOrder(ofTopic, { isSerial })));
       await Promise.all(this.#removals.splice(0));
     }
   }
@@ -424,14 +424,14 @@ export class DelayedPublisher {
    * rest. Later QoS 1 and 2 messages may run concurrently. A QoS 0 message is always awaited: it is deleted before it is
    * published, so later messages could otherwise overtake it.
    */
-  async #fireInOrder(ofTopic: readonly Due[], pace: 'serial' | 'concurrent'): Promise<void> {
+  async #fireInOrder(ofTopic: readonly Due[], { isSerial }: { readonly isSerial: boolean }): Promise<void> {
     const inFlight: Promise<void>[] = [];
     for (const [i, one] of ofTopic.entries()) {
       const isOursAlone = this.#aloneFromMs !== undefined && one.entry.dueAtMs > this.#aloneFromMs;
       const fired = this.#fireOrHold(isOursAlone && !this.#producers.has(one.entry) ? one : await this.#search(one));
       inFlight.push(fired);
       const next = ofTopic[i + 1];
-      if (i === 0 || pace === 'serial' || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
+      if (i === 0 || isSerial || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
     }
     await Promise.all(inFlight);
   }

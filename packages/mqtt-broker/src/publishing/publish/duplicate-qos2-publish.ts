@@ -28,6 +28,9 @@ export interface DuplicateQos2PublishDeps extends RetainedDuplicateDeps {
   readonly publishPath: PublishPath;
 }
 
+/** A write of the retained message, or a repeated dispatch. */
+type Step = Promise<void> | ReturnType<PublishPath['redispatch']>;
+
 export class DuplicateQos2Publish {
   readonly #deps: DuplicateQos2PublishDeps;
 
@@ -45,7 +48,7 @@ export class DuplicateQos2Publish {
         this.#deps.publishPath.ackWaits.waitFor(known.ack, retainedWrite);
       return; // its acknowledgement is already pending
     }
-    const steps: Promise<unknown>[] = retainedWrite === undefined ? [] : [retainedWrite];
+    const steps: Step[] = retainedWrite === undefined ? [] : [retainedWrite];
     if (known.kind === 'restored' && isOfMessages(known.at))
       steps.push(
         ...this.#finish(link, packet, { at: known.at, isRetained: !packet.retain || retainedWrite !== undefined }),
@@ -61,9 +64,9 @@ export class DuplicateQos2Publish {
     finished.then(
       (done) => {
         const now = link.session.incoming.get(packet.packetId);
-        const peersReached = done.includes('some') ? 'some' : 'all';
+        const hasUnreachedPeer = done.some((outcome) => outcome?.hasUnreachedPeer);
         if (now?.kind === 'restored')
-          link.session.incoming.set(packet.packetId, { ...now, kind: 'received', peersReached });
+          link.session.incoming.set(packet.packetId, { ...now, kind: 'received', hasUnreachedPeer });
         ack.answer = ReasonCode.success;
         link.acks.release();
       },
@@ -76,7 +79,7 @@ export class DuplicateQos2Publish {
     link: LinkToClient,
     packet: PublishPacket,
     { at, isRetained }: { readonly at: StoredAt; readonly isRetained: boolean },
-  ): Promise<unknown>[] {
+  ): Step[] {
     const { publishPath } = this.#deps;
     const message = this.#rebuildMessage(link, packet, at.publishedAtMs);
     const position = { ...at, id: publishPath.log.idOf(at.shard) };

@@ -22,7 +22,7 @@ export class RemoteMessages {
   /** Reaches the subscribers that do not read the log. `stored` is valid only during this event-loop iteration. */
   onPeerMessage(stored: Buffer, from: PeerMessageOrigin): void {
     const { dispatcher, clock, stats, dispatched, queueBudget, retained, deduplicator } = this.#deps;
-    if (from.producerId !== undefined && deduplicator.remember(from.producerId) === 'again') return;
+    if (from.producerId !== undefined && !deduplicator.addIfNew(from.producerId)) return;
     if (from.at !== undefined) dispatched.recordEnd({ shard: from.at.shard, offset: from.at.offset + 1 });
     const sent = new StoredMessage(stored);
     const nowMs = expiryNow(clock, sent);
@@ -30,10 +30,10 @@ export class RemoteMessages {
     const match = dispatcher.match(message.topicName);
     if (!checkArrival(message, nowMs, stats)) return;
     if (message.retain) retained.recordInTransit(message);
-    queueBudget.messageOrigin = 'peer';
+    queueBudget.isMessageFromPeer = true;
     if (message.qos === 0) dispatcher.dispatch(message, match);
     else dispatcher.dispatchBy('direct', message, match, from);
-    queueBudget.messageOrigin = 'local';
+    queueBudget.isMessageFromPeer = false;
     if (queueBudget.isTight)
       queueBudget.pauseIfTight(from.sender.publishers.of(message.publisherId), message, {
         isStored: from.at !== undefined,

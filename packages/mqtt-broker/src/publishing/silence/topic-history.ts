@@ -92,9 +92,13 @@ export class TopicHistory {
   }
 
   /** `interruptedAt` is the last time at which messages of this topic may have been missed. */
-  record({ client, node, now, wall, isAtStart }: Publication, interruptedAt: number, state: 'silent' | 'live'): void {
+  record(
+    { client, node, now, wall, isAtStart }: Publication,
+    interruptedAt: number,
+    { isSilent }: { readonly isSilent: boolean },
+  ): void {
     const gap = now - this.last;
-    if (state === 'silent' && !this.repeatsOutage(gap)) {
+    if (isSilent && !this.repeatsOutage(gap)) {
       this.#outage = [this.wall, gap];
       this.first += gap; // the earlier gaps must not expire during the outage
     } else {

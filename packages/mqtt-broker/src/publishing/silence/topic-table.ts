@@ -68,7 +68,7 @@ export class TopicTable {
   record(name: string, publication: Publication): void {
     const topic = this.#topics.get(name);
     if (topic === undefined) this.#admit(name, publication);
-    else topic.record(publication, this.#interruptionOf(topic), this.#silent.has(name) ? 'silent' : 'live');
+    else topic.record(publication, this.#interruptionOf(topic), { isSilent: this.#silent.has(name) });
     this.#endSilence(name, publication.now);
   }
 

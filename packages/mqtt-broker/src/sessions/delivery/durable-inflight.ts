@@ -90,12 +90,12 @@ export interface DurableInflightDeps {
 
 /** A queued frame. It waits until its own message, or an earlier QoS 2 message, is recorded in the session log. */
 interface Outgoing {
-  readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'attempt'>;
+  readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'mayBeDuplicate'>;
   readonly frame: PublishFrame;
 }
 
 /** Placeholder entry for all queued QoS 0 frames. */
-const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', attempt: 'first' };
+const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', mayBeDuplicate: false };
 /** Above this limit, queued QoS 0 frames are sent without waiting for the session log, which may be slow. */
 const QOS_0_BYTES_MAX = 256 * 1024;
 
@@ -138,9 +138,18 @@ export class DurableInflight implements PacketIds {
   }
 
   #restore({ packetId, qos, kind, at, stage }: Pick<Inflight, 'packetId' | 'qos' | 'kind' | 'at' | 'stage'>): Inflight {
-    const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
+    const unknown = { message: undefined, terms: undefined, assignment: undefined, mayBeDuplicate: false } as const;
     // The compiler cannot see that `kind` and `at` belong together.
-    const entry = { packetId, qos, kind, at, ...unknown, stage, step: 'fine', isRestored: true } as Inflight;
+    const entry = {
+      packetId,
+      qos,
+      kind,
+      at,
+      ...unknown,
+      stage,
+      hasLogWriteFailed: false,
+      isRestored: true,
+    } as Inflight;
     this.#entries.set(packetId, entry);
     if (entry.kind === 'subscription') this.#restored.add(entry.at);
     return entry;
@@ -404,7 +413,13 @@ export class DurableInflight implements PacketIds {
       const { packetId, qos } = entry;
       this.remove(packetId);
       if (qos === 1) continue;
-      this.#entries.set(packetId, { ...entry, kind: 'direct', at: undefined, stage: 'released', step: 'fine' });
+      this.#entries.set(packetId, {
+        ...entry,
+        kind: 'direct',
+        at: undefined,
+        stage: 'released',
+        hasLogWriteFailed: false,
+      });
     }
   }
 
@@ -418,7 +433,7 @@ export class DurableInflight implements PacketIds {
    * broker releases such a message after a restart anyway.
    */
   logStage(entry: InflightEntry): void {
-    entry.step = 'fine';
+    entry.hasLogWriteFailed = false;
     const { packetId, stage } = entry;
     assert(stage === 'unsent' || stage === 'releasing', 'only a pending stage can be logged');
     const at = toLoggedPosition(entry);
@@ -428,7 +443,7 @@ export class DurableInflight implements PacketIds {
       return;
     }
     const failed = () => {
-      entry.step = 'failed'; // retried on the next connection
+      entry.hasLogWriteFailed = true; // retried on the next connection
     };
     const sent = entry.kind === 'replay' ? 'replayed' : 'sent';
     this.#deps.logStep({ kind: stage === 'unsent' ? sent : 'received', packetId, at }, { then, failed });

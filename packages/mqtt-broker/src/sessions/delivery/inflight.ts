@@ -34,12 +34,10 @@ interface Handshake {
   isResendDue?: boolean;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
   stage: 'unsent' | 'sent' | 'releasing' | 'released';
-  /**
-   * `perhaps-again`: a crashed broker may have sent the message under another packet id, so DUP is set. [MQTT-3.3.1-1]
-   */
-  readonly attempt: 'first' | 'perhaps-again';
-  /** `failed`: the session log write for the current stage failed. */
-  step: 'fine' | 'failed';
+  /** A crashed broker may have sent the message under another packet id, so DUP is set. [MQTT-3.3.1-1] */
+  readonly mayBeDuplicate: boolean;
+  /** Whether the session log write for the current stage failed. */
+  hasLogWriteFailed: boolean;
 }
 
 /** The state of a group's QoS 2 message that the session has taken over, and that may still need a dead letter. */

@@ -12,10 +12,10 @@ export class PacedWakeups<Client> {
   readonly #clock: Pick<Clock, 'setImmediate'>;
   readonly #passOf: (client: Client) => Iterator<void>;
   /**
-   * The clients whose pass is unfinished. `repeat` means that another pass follows, because wake() was called again
-   * after some readers had been visited.
+   * The clients whose pass is unfinished. `isRepeated` means that another pass follows, because wake() was called
+   * again after some readers had been visited.
    */
-  readonly #passes = new Map<Client, 'once' | 'repeat'>();
+  readonly #passes = new Map<Client, { readonly isRepeated: boolean }>();
 
   /** A pass yields after each reader, and ends early if the client has no capacity left. */
   constructor(clock: Pick<Clock, 'setImmediate'>, passOf: (client: Client) => Iterator<void>) {
@@ -24,19 +24,19 @@ export class PacedWakeups<Client> {
   }
 
   wake(client: Client): void {
-    if (this.#passes.has(client)) this.#passes.set(client, 'repeat');
+    if (this.#passes.has(client)) this.#passes.set(client, { isRepeated: true });
     else this.#continue(client, this.#passOf(client));
   }
 
   #continue(client: Client, pass: Iterator<void>): void {
     for (let woken = 0; woken <= WAKEUPS_PER_ITERATION; woken++) {
       if (pass.next().done !== true) continue;
-      const isRepeated = this.#passes.get(client) === 'repeat';
+      const isRepeated = this.#passes.get(client)?.isRepeated;
       this.#passes.delete(client);
       if (isRepeated) this.wake(client);
       return;
     }
-    if (!this.#passes.has(client)) this.#passes.set(client, 'once');
+    if (!this.#passes.has(client)) this.#passes.set(client, { isRepeated: false });
     this.#clock.setImmediate(() => this.#continue(client, pass));
   }
 }

@@ -201,7 +201,7 @@ export class PersistentSessionDelivery
       inflight.setResendDue(entry, isDue);
       if (isDue) this.#resend.push(entry);
       else window.spend(); // an unfinished handshake uses send quota
-      if (entry.step === 'failed') inflight.logStage(entry);
+      if (entry.hasLogWriteFailed) inflight.logStage(entry);
     }
   }
 
@@ -553,7 +553,7 @@ export class PersistentSessionDelivery
     const packetId = this.#window.begin(qos);
     const kind = assignment?.kind ?? (at === undefined ? 'direct' : 'subscription');
     const stage = qos === 1 ? 'sent' : 'unsent';
-    const attempt = this.#attemptOf({ at, assignment }, qos);
+    const mayBeDuplicate = this.#mayBeDuplicate({ at, assignment }, qos);
     const { topicName } = message;
     // One literal gives all kinds the same shape in V8. The compiler cannot see that `kind` agrees with the other fields.
     const entry = {
@@ -566,8 +566,8 @@ export class PersistentSessionDelivery
       terms,
       assignment,
       stage,
-      attempt,
-      step: 'fine',
+      mayBeDuplicate,
+      hasLogWriteFailed: false,
     } as Inflight;
     this.#inflight.add(entry);
     const link = this.#link;
@@ -580,7 +580,7 @@ export class PersistentSessionDelivery
       };
       return 0; // queued without a topic alias, which could be overtaken
     }
-    if (attempt === 'first') return packetId;
+    if (!mayBeDuplicate) return packetId;
     write(link, entry, frame);
     return 0;
   }
@@ -589,9 +589,9 @@ export class PersistentSessionDelivery
    * Returns whether a crashed broker may already have sent the message. A non-shared QoS 2 message always counts as a
    * first attempt, because an earlier send would be recorded in the session log.
    */
-  #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
+  #mayBeDuplicate({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): boolean {
     const isKnown = assignment === undefined ? qos === 2 : assignment.kind === 'group';
-    return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
+    return at !== undefined && !isKnown && this.#deps.mayHaveBeenSent(at);
   }
 
   #onPacketIdStored(): void {
@@ -971,8 +971,8 @@ export class PersistentSessionDelivery
 
   /** Whether a replay is waiting for the session log to record a message before it can advance. */
   get holdsReplays(): boolean {
-    for (const { kind, stage, step } of this.#flight?.inflight.values() ?? [])
-      if (kind === 'replay' && stage === 'unsent' && step === 'fine') return true;
+    for (const { kind, stage, hasLogWriteFailed } of this.#flight?.inflight.values() ?? [])
+      if (kind === 'replay' && stage === 'unsent' && !hasLogWriteFailed) return true;
     return false;
   }
 
@@ -1097,9 +1097,9 @@ const earlyRejectionOf = (entry: Inflight): Rejection | undefined =>
 
 function write(
   { port }: DeliveryLink,
-  { attempt, packetId }: Pick<Inflight, 'attempt' | 'packetId'>,
+  { mayBeDuplicate, packetId }: Pick<Inflight, 'mayBeDuplicate' | 'packetId'>,
   frame: PublishFrame,
 ): void {
-  if (attempt === 'first') port.writeBuffer.writeFrame(frame, packetId);
+  if (!mayBeDuplicate) port.writeBuffer.writeFrame(frame, packetId);
   else port.writeBuffer.resendFrame(frame, packetId);
 }

@@ -29,10 +29,10 @@ export class QueueMemoryBudget {
   /** Bytes in queues. */
   bytes = 0;
   /**
-   * The origin of the message being dispatched. A publisher on a peer broker keeps sending until the pause request
+   * Whether the message being dispatched came from a peer. A publisher there keeps sending until the pause request
    * reaches that broker. The messages that arrive meanwhile are not dropped.
    */
-  messageOrigin: 'local' | 'peer' = 'local';
+  isMessageFromPeer = false;
 
   /** `sockets` tracks unsent socket bytes, which count against the same budget. */
   constructor(

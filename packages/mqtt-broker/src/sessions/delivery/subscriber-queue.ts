@@ -108,7 +108,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const bytes = message.heldBytes;
     const { bytes: queuedBytes } = this.#backlog;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
-    const isInFlight = queueBudget.messageOrigin === 'peer' && this.#backlog.isAwaited;
+    const isInFlight = queueBudget.isMessageFromPeer && this.#backlog.isAwaited;
     if (!this.#fits(bytes, isInFlight ? PEER_HEADROOM : NO_HEADROOM)) {
       stats.onQueueFull('queue', droppedFor(who, message), () => {
         const queued = { messages: this.length, messagesMax, queuedBytes, bytesMax };

@@ -95,10 +95,10 @@ export class TopicTrie<Value> {
     this.#frontier.push(this.#root);
     const length = topicName.length;
     // A first-level wildcard does not match a `$` topic. [MQTT-4.7.2-1]
-    let wildcardsCount = topicName.charCodeAt(0) !== DOLLAR;
-    for (let at = 0; at <= length && this.#frontier.length > 0; wildcardsCount = true) {
+    let matchesWildcards = topicName.charCodeAt(0) !== DOLLAR;
+    for (let at = 0; at <= length && this.#frontier.length > 0; matchesWildcards = true) {
       const end = endOfLevel(topicName, at);
-      this.#advance(topicName.slice(at, end), wildcardsCount ? 'all' : 'literal', found);
+      this.#advance(topicName.slice(at, end), matchesWildcards, found);
       at = end + 1;
     }
     for (const node of this.#frontier) {
@@ -150,13 +150,13 @@ export class TopicTrie<Value> {
   }
 
   /** Advances the frontier one level through literal and `+` children, and collects the values of `#` children. */
-  #advance(level: string, wildcards: 'all' | 'literal', found: Value[]): void {
+  #advance(level: string, matchesWildcards: boolean, found: Value[]): void {
     const next = this.#next;
     assert(next.length === 0, 'the next frontier must be empty');
     for (const node of this.#frontier) {
       const literal = node.literal(level);
       if (literal !== undefined) next.push(literal);
-      if (wildcards === 'literal') continue;
+      if (!matchesWildcards) continue;
       if (node.single !== undefined) next.push(node.single);
       if (node.multi?.value !== undefined) found.push(node.multi.value);
     }

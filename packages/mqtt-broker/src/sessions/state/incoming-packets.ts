@@ -23,7 +23,7 @@ import type { PendingAck } from '../delivery/pending-ack.js';
  */
 export type IncomingPacket =
   | { readonly kind: 'storing'; readonly ack: PendingAck }
-  | { readonly kind: 'received'; readonly at: StoredAt | undefined; readonly peersReached?: 'all' | 'some' }
+  | { readonly kind: 'received'; readonly at: StoredAt | undefined; readonly hasUnreachedPeer?: boolean }
   | { readonly kind: 'restored'; readonly at: StoredAt }
   | { readonly kind: 'releasing'; readonly at: StoredAt };
 

@@ -71,7 +71,7 @@ export async function capOffsets(
   const { record, subscriptions } = withOffsetsCapped(session, ends);
   const changes = { born: record.born, record, subscriptions: new Map(subscriptions.map((one) => [one.number, one])) };
   const revision = await store.write(clientId, changes, session.revision);
-  return { clientId, record, subscriptions, revision, subscriptionsAre: 'apart' };
+  return { clientId, record, subscriptions, revision, hasInlineSubscriptions: false };
 }
 
 export function withOffsetsCapped({ record, subscriptions }: SessionOffsets, ends: readonly number[]): SessionOffsets {

@@ -71,7 +71,7 @@ export class MetaWriteBatcher {
   #inFlight = 0;
   /** When the oldest write of the in-flight transaction was submitted. */
   #inFlightSinceMs = 0;
-  #state: 'idle' | 'gathering' = 'idle';
+  #isGathering = false;
   /** Set while the next transaction waits for this many writes. */
   #linger: { readonly writes: number; readonly timer: Timer } | undefined;
 
@@ -96,10 +96,10 @@ export class MetaWriteBatcher {
     assert(write.then.length > 0, 'a write must not be empty');
     return new Promise((resolve, reject) => {
       this.#waiting.push({ sinceMs: this.#clock.now(), bytes: bytesOf(write.then), resolve, reject, ...write });
-      if (this.#state === 'gathering' || this.#inFlight >= IN_FLIGHT_MAX) return;
-      this.#state = 'gathering';
+      if (this.#isGathering || this.#inFlight >= IN_FLIGHT_MAX) return;
+      this.#isGathering = true;
       queueMicrotask(() => {
-        this.#state = 'idle';
+        this.#isGathering = false;
         this.#send();
       });
     });

@@ -66,10 +66,10 @@ export interface RecoveredLog {
   /** The highest session epoch that was read, including those of ended sessions. */
   readonly highestEpoch: number;
   /**
-   * `lowered` means that the log refers to lost messages (load-sessions.ts). A snapshot must then be taken before any
-   * message is written.
+   * Whether a snapshot must be taken before any message is written, as when the log refers to lost messages
+   * (load-sessions.ts).
    */
-  readonly places: 'true' | 'lowered';
+  readonly needsSnapshot: boolean;
 }
 
 const PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
@@ -95,7 +95,7 @@ class Recovery {
   #snapshotAt = 0;
   #scannedBytes = 0;
   #highestEpoch = 0;
-  #places: RecoveredLog['places'] = 'true';
+  #needsSnapshot = false;
 
   constructor(deps: RecoveryDeps) {
     this.#deps = deps;
@@ -154,7 +154,7 @@ class Recovery {
       messageEnds,
       scannedBytes: this.#scannedBytes,
       highestEpoch: this.#highestEpoch,
-      places: this.#places,
+      needsSnapshot: this.#needsSnapshot,
     };
   }
 
@@ -163,11 +163,11 @@ class Recovery {
    * yields only valid positions.
    */
   dropLost(): void {
-    if (this.#ends.some((offset, shard) => isBeyond({ shard, offset }, this.#deps.ends))) this.#places = 'lowered';
+    if (this.#ends.some((offset, shard) => isBeyond({ shard, offset }, this.#deps.ends))) this.#needsSnapshot = true;
     for (const session of this.#sessions.values()) {
       const { outbound, done, inbound, saved } = session;
       session.saved = saved && { ...saved, inflight: truncateSaved(saved.inflight, this.#deps.ends) };
-      if (session.saved?.inflight !== saved?.inflight) this.#places = 'lowered';
+      if (session.saved?.inflight !== saved?.inflight) this.#needsSnapshot = true;
       // The client may still hold the packet id, so it stays reserved.
       for (const [packetId, delivery] of outbound)
         if (this.#isLost(fromLoggedPosition(delivery.at).at)) outbound.set(packetId, { ...delivery, at: NO_POSITION });
@@ -187,14 +187,14 @@ class Recovery {
     if (at === undefined) return false;
     if (this.#isRemoved(at)) return true;
     if (at.offset < (this.#deps.ends[at.shard] ?? Number.POSITIVE_INFINITY)) return false;
-    this.#places = 'lowered';
+    this.#needsSnapshot = true;
     return true;
   }
 
   /** Returns whether the message was deleted with its shard (remove-legacy-shards.ts). */
   #isRemoved({ shard }: StoredAt): boolean {
     if (shard < this.#deps.messageShards.length || shard >= NO_POSITION.shard) return false;
-    this.#places = 'lowered'; // a new stream may reuse the shard number
+    this.#needsSnapshot = true; // a new stream may reuse the shard number
     return true;
   }
 

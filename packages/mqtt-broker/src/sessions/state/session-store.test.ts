@@ -155,7 +155,7 @@ describe('SessionStore', () => {
     ]);
     expect(await store.write('a/b', { born: 1, record: undefined, subscriptions: changes }, revision)).toBe(revision);
     const [session] = await load(meta);
-    expect(session).toMatchObject({ clientId: 'a/b', record: RECORD, revision, subscriptionsAre: 'apart' });
+    expect(session).toMatchObject({ clientId: 'a/b', record: RECORD, revision, hasInlineSubscriptions: false });
     const expected = [...subscriptions(1001).values()].filter(({ number }) => number !== 3);
     expect(session?.subscriptions).toEqual(expected);
     await store.remove('a/b', subscriptions(1001).keys(), revision);
@@ -217,7 +217,7 @@ describe('A session of format 1, with its subscriptions inside the record', () =
     if (isMoved) await moved;
     else await expect(moved).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     const [after] = await load(meta);
-    expect(after?.subscriptionsAre).toBe(isMoved ? 'apart' : 'inside');
+    expect(after?.hasInlineSubscriptions).toBe(!isMoved);
     const expected = [...subscriptions(COUNT + 1).values()];
     expect(after?.subscriptions).toEqual(isMoved ? expected.slice(1) : expected.slice(0, COUNT));
     expect(await keysOf(meta, 'mqtt/default/subs/')).toHaveLength(isMoved ? COUNT : 0);

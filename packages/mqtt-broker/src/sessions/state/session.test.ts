@@ -12,7 +12,7 @@ function numbering() {
   const session = new Session({
     clientId: 'c',
     lifetime: 'transient',
-    record: 'none',
+    isStored: false,
     writer: () => fail('nothing is written'),
     delivery: () => ({}) as SessionDelivery,
   });

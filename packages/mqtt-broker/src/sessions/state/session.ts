@@ -100,7 +100,7 @@ export type SessionFields = DeliveryFields & {
   readonly clientId: string;
   /** Creates the record writer on first use. Most clean sessions never need one. */
   readonly writer: (session: Session) => SessionRecordWriter;
-  readonly record: 'kept' | 'none';
+  readonly isStored: boolean;
 };
 
 /** engine/session-lifecycle/session-lifecycle.ts describes the phases, and is the only file that changes them. */
@@ -190,11 +190,11 @@ export class Session implements Consumer {
   willTimer: Timer | undefined;
 
   constructor(fields: SessionFields) {
-    const { clientId, lifetime, writer, record } = fields;
+    const { clientId, lifetime, writer, isStored } = fields;
     this.clientId = clientId;
     this.lifetime = lifetime;
     this.delivery = fields.delivery(this);
-    if (record === 'kept') this.#writer = writer(this);
+    if (isStored) this.#writer = writer(this);
     else this.#makeWriter = writer;
   }
 

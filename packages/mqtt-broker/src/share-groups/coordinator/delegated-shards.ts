@@ -148,7 +148,7 @@ export class DelegatedShards {
     this.#report(held, 'release', onSent);
     this.#held.delete(id);
     this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
-    if (backlog.endDelegation(shard) === 'last') this.#deps.shareDispatcher.forget(backlog.name);
+    if (backlog.endDelegation(shard).wasLast) this.#deps.shareDispatcher.forget(backlog.name);
   }
 }
 

@@ -382,11 +382,11 @@ export class GroupCoordinator {
       if (cluster.isListed(epoch)) continue;
       if (members.state !== 'ended') {
         members.end();
-        for (const name of members.memberships('all')) shareDispatcher.find(name)?.queue.onMembersChanged();
-        this.#withdraw(members, 'transient');
+        for (const name of members.memberships()) shareDispatcher.find(name)?.queue.onMembersChanged();
+        this.#withdraw(members, { onlyTransient: true });
       }
       if (cluster.isRemembered(epoch)) continue; // its sessions may not be adopted yet
-      this.#withdraw(members, 'all');
+      this.#withdraw(members);
       this.#remote.delete(epoch);
     }
     if (this.#ended.signal.aborted) return;
@@ -774,8 +774,8 @@ export class GroupCoordinator {
     this.#onMemberRemoved(membership, cause);
   }
 
-  #withdraw(members: RemoteMembers, whose: 'transient' | 'all'): void {
-    for (const membership of members.memberships(whose)) this.#remove(members, membership);
+  #withdraw(members: RemoteMembers, { onlyTransient = false } = {}): void {
+    for (const membership of members.memberships({ onlyTransient })) this.#remove(members, membership);
   }
 
   #onConfirmed(membership: GroupMembership): void {

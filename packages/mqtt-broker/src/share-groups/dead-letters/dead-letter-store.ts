@@ -106,7 +106,7 @@ export class DeadLetterStore {
   async #publish(failed: FailedMessage, progress: { isAdded: boolean }): Promise<void> {
     const { publishPath, discards, sharePolicies } = this.#deps;
     const { jobId, name } = failed;
-    let letter = toDeadLetter(failed, 'whole');
+    let letter = toDeadLetter(failed);
     try {
       progress.isAdded ||= await this.#addToQueue(failed, letter);
       // A queue without a delivery limit may have no stream.
@@ -119,7 +119,7 @@ export class DeadLetterStore {
       if (code === 'DISK_FULL' && failed.isRetried && progress.isAdded) return;
       if (code !== 'RECORD_TOO_LARGE') throw error;
       this.#checkStream();
-      letter = toDeadLetter(failed, 'truncated');
+      letter = toDeadLetter(failed, { truncates: true });
       await publishPath.publishLocal(letter);
     }
     // A truncated dead letter cannot be resent.

@@ -64,12 +64,11 @@ export function withDeadLetterStream(
 export const groupPrefix = ({ group }: GroupName): string => deadLetterPrefix(`$share/${group}`);
 
 /** A dead letter does not expire with its message, because an operator may look for it days later. */
-export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated'): DeadLetterMessage {
+export function toDeadLetter(failed: FailedMessage, { truncates = false } = {}): DeadLetterMessage {
   const { name, message, attempts } = failed;
   const topicName = groupPrefix(name) + message.topicName;
   const subscription = shareName(name);
-  const isWhole =
-    size === 'whole' && [topicName, subscription].every((one) => Buffer.byteLength(one) <= TEXT_BYTES_MAX);
+  const isWhole = !truncates && [topicName, subscription].every((one) => Buffer.byteLength(one) <= TEXT_BYTES_MAX);
   const reason = isWhole ? failed.reason : `${failed.reason}; truncated, because the dead letter is too large`;
   const added = [
     ['subscription', isWhole ? subscription : ''],

@@ -208,12 +208,12 @@ export class ShareBacklog implements CursorOwner {
     return this.#role.kind === 'delegate' && this.#role.shards.has(shard);
   }
 
-  endDelegation(shard: number): 'last' | 'more' {
+  endDelegation(shard: number): { readonly wasLast: boolean } {
     assert(this.#role.kind === 'delegate', 'only a delegate can give a shard back');
     if (!this.#suspended.has(shard)) this.suspend(shard, AWAITING_EARLIER);
     this.#suspended.delete(shard);
     this.#role.shards.delete(shard);
-    return this.#role.shards.size === 0 ? 'last' : 'more';
+    return { wasLast: this.#role.shards.size === 0 };
   }
 
   stateOf(shard: number): ShardState {

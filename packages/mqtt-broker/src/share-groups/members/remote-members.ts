@@ -72,10 +72,11 @@ export class RemoteMembers {
   }
 
   /** Returns the memberships of the peer's clean sessions, or of all its sessions. */
-  memberships(whose: 'transient' | 'all'): readonly GroupMembership[] {
+  memberships({ onlyTransient = false } = {}): readonly GroupMembership[] {
     const found: GroupMembership[] = [];
     for (const { clientId, lifetime, groups } of this.#members.values())
-      if (whose === 'all' || lifetime === whose) for (const name of groups.values()) found.push({ ...name, clientId });
+      if (!onlyTransient || lifetime === 'transient')
+        for (const name of groups.values()) found.push({ ...name, clientId });
     return found;
   }
 

@@ -42,7 +42,7 @@ const RETRY_MS = 1000;
 export class ShardReader {
   readonly #reader: CachedPageReader;
   readonly #consumer: LogConsumer;
-  #state: 'idle' | 'reading' = 'idle';
+  #isReading = false;
   #retry: Timer | undefined;
 
   constructor(reader: CachedPageReader, consumer: LogConsumer) {
@@ -51,7 +51,7 @@ export class ShardReader {
   }
 
   get isReading(): boolean {
-    return this.#state === 'reading';
+    return this.#isReading;
   }
 
   /** Whether a read is running or a retry is scheduled. */
@@ -61,13 +61,13 @@ export class ShardReader {
 
   /** Reads until the consumer is caught up or has no capacity. Failures are logged and retried. */
   start(): void {
-    if (this.#state === 'reading') return;
+    if (this.#isReading) return;
     this.cancelRetry();
-    this.#state = 'reading';
+    this.#isReading = true;
     this.#read().then(
       () => this.#consumer.onIdle?.(),
       (error: unknown) => {
-        this.#state = 'idle';
+        this.#isReading = false;
         this.#reader.onFailed(this.#consumer.consumer, error);
         this.#retry = this.#reader.clock.setTimer(RETRY_MS, () => this.start());
       },
@@ -91,7 +91,7 @@ export class ShardReader {
       }
       const range = this.#consumer.next();
       // Go idle in the same tick as next() or a refusal, so that no start() call is missed.
-      if (range === undefined) this.#state = 'idle';
+      if (range === undefined) this.#isReading = false;
       if (range === undefined || (await this.#readPage(range)) === 'refused') return;
     }
   }
@@ -112,7 +112,7 @@ export class ShardReader {
       if (this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
       if (this.#consumer.keepsPage) this.#reader.keep(this.#consumer.consumer, at, page);
       this.#consumer.moveTo(at);
-      this.#state = 'idle';
+      this.#isReading = false;
       return 'refused';
     }
     this.#consumer.moveTo({ shard, offset: Math.min(page.next, end) });

@@ -257,7 +257,7 @@ export class OrphanSessionAdoption {
   /** Adopts the sessions that need no grace period: first those with a will, then those of offline clients. */
   async #takeOffline(epoch: number): Promise<void> {
     for (const client of ['will', 'away'] as const) {
-      const peerShares = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), client), 'own');
+      const peerShares = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), client));
       if ((await this.#awaitPeers(epoch, peerShares)) === 'stalled') await this.#takeStalled(epoch, peerShares);
     }
   }
@@ -290,7 +290,7 @@ export class OrphanSessionAdoption {
     for (let round = 0; !signal.aborted; round++) {
       const found = await this.#find(epoch);
       if (found.length === 0) return;
-      const peerShares = await this.#takeShare(epoch, found, 'own');
+      const peerShares = await this.#takeShare(epoch, found);
       const peers = await this.#awaitPeers(epoch, peerShares, () => this.#mayWait(beganMs));
       if (peers === 'stalled') await this.#takeStalled(epoch, peerShares);
       await pause(clock, Math.min(RETRY_MS.first * 2 ** round, RETRY_MS.longest), signal);
@@ -323,7 +323,9 @@ export class OrphanSessionAdoption {
   /** Adopts the rest of the peers' shares from the end, so that a peer that is merely slow conflicts only once. */
   async #takeStalled(epoch: number, peerShares: readonly string[]): Promise<void> {
     const left = new Set(await this.#find(epoch));
-    await this.#takeShare(epoch, peerShares.filter((clientId) => left.has(clientId)).reverse(), 'all');
+    await this.#takeShare(epoch, peerShares.filter((clientId) => left.has(clientId)).reverse(), {
+      includesPeerShares: true,
+    });
   }
 
   async #forget(epoch: number): Promise<void> {
@@ -372,7 +374,11 @@ export class OrphanSessionAdoption {
   }
 
   /** Adopts this broker's share of the sessions, or all of them. Returns the client ids left to peers. */
-  async #takeShare(epoch: number, found: readonly string[], part: 'own' | 'all'): Promise<readonly string[]> {
+  async #takeShare(
+    epoch: number,
+    found: readonly string[],
+    { includesPeerShares = false } = {},
+  ): Promise<readonly string[]> {
     const { cluster, store, onAdopted } = this.#deps;
     const peerShares: string[] = [];
     this.#sharesInProgress++;
@@ -384,7 +390,7 @@ export class OrphanSessionAdoption {
         const batch: string[] = [];
         while (next < found.length && batch.length < size) {
           const clientId = at(found, next++);
-          (part === 'all' || chosenFor(clientId, brokers) === cluster.epoch ? batch : peerShares).push(clientId);
+          (includesPeerShares || chosenFor(clientId, brokers) === cluster.epoch ? batch : peerShares).push(clientId);
         }
         await this.#takeBatch(epoch, batch);
       }

@@ -11,7 +11,7 @@ const DEAD = { broker: 1, since: 1 };
 /** Builds a session with only the record fields that matter here. */
 function session(clientId: string, changes: Partial<SessionRecord> = {}): StoredSession {
   const record = { beginnings: [0], holder: DEAD, ...changes } as SessionRecord;
-  return { clientId, record, subscriptions: [], revision: 7, subscriptionsAre: 'apart' };
+  return { clientId, record, subscriptions: [], revision: 7, hasInlineSubscriptions: false };
 }
 
 it('Only sessions that are not adopted yet and whose cursors need no correction are returned', async () => {

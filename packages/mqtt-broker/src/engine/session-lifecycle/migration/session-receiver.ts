@@ -106,7 +106,7 @@ export class SessionReceiver {
       record,
       subscriptions,
       revision: moved.revision ?? 'unknown',
-      subscriptionsAre: 'apart',
+      hasInlineSubscriptions: false,
     } as const;
     const recovered = recoveredFrom(moved.handshakes);
     const places = { positions, unread, recovered, saved, sentBelow: moved.sentBelow };
@@ -188,7 +188,7 @@ export class SessionReceiver {
     const announced = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     });
-    if (stored.subscriptionsAre === 'apart') session.takeUnsaved(); // already stored unchanged
+    if (!stored.hasInlineSubscriptions) session.takeUnsaved(); // already stored unchanged
     pendingRetained.restored(session);
     announced.catch(() => {}); // the caller gets the error
     return { session, announced };
