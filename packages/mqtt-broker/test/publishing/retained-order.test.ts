@@ -1,5 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { AccessStore } from '../../src/index.js';
 import { encodeSubscribe, encodeUnsubscribe } from '../../src/protocol/encode.js';
 import type { QoS } from '../../src/protocol/packets.js';
@@ -358,6 +360,38 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
       await test.idle();
     }
     expect(await test.read(client)).not.toContain('a/live x');
+  });
+});
+
+describe('After live messages have overtaken a blocked read', () => {
+  async function overtaken(test: Awaited<ReturnType<typeof start>>): Promise<TestClient> {
+    const client = await test.connect(LOGINS.clean);
+    await client.subscribe('a/#', { qos: 1 });
+    await test.publish('a/live', 'x', 0, false);
+    await test.advance(2000);
+    return client;
+  }
+  const ofLastTopic = (received: string[]) => received.filter((text) => text.startsWith('a/2'));
+
+  it('the read sends the replacement of a value that it has fetched', async () => {
+    await using test = await start();
+    const client = await overtaken(test);
+    await test.publish('a/2', 'new', 0);
+    expect(ofLastTopic(await test.read(client))).toEqual(['a/2 new', 'a/2 new retained']);
+  });
+
+  it('the read postpones a value during its replacement, and sends it if that fails', async () => {
+    const storage = new MemoryShardStorage({ clock: new ManualClock() });
+    await using test = await start({ storage });
+    const client = await overtaken(test);
+    const publisher = await test.connect();
+    const release = test.holdAppends();
+    publisher.publish({ topicName: 'a/2', payload: 'new', qos: 1, retain: true });
+    const during = ofLastTopic(await test.read(client));
+    jest.spyOn(storage, 'append').mockRejectedValueOnce(new StorageError('DISK_FULL', 'the disk is full'));
+    release();
+    await test.advance(2000);
+    expect([during, await test.read(client)]).toEqual([['a/2 new'], [STATE[2]]]);
   });
 });
 
