@@ -1,6 +1,7 @@
 // A bulk deletion of retained messages takes several batches, between which clients go on publishing.
 
 import { describe, expect, it } from '@jest/globals';
+import type { Engine } from '../../src/engine.js';
 import { settle, useEngine } from '../support/engine-fixture.js';
 
 /** More than two batches. */
@@ -12,10 +13,11 @@ describe('A deletion of retained messages [alone: it holds appends]', () => {
     fixture.engine.publish({ topicName, payload: Buffer.from(payload), qos, retain: true });
   const retainStale = () =>
     Promise.all(Array.from({ length: STALE }, (_, i) => retain(`d/${i % 5}/${i}`, `stale ${i}`)));
-  const remove = (filter: string, max: number) => fixture.engine.admin.retained.remove(filter, max);
+  const queries = () => (fixture.engine as Engine).admin.retained;
+  const remove = (filter: string, max: number) => queries().remove(filter, max);
 
   async function remaining() {
-    const { messages } = await fixture.engine.admin.retained.list({ filter: 'd/#', limit: 100 });
+    const { messages } = await queries().list({ filter: 'd/#', limit: 100 });
     return messages.map(({ topicName, payload }) => `${topicName} ${payload}`);
   }
 
