@@ -107,7 +107,7 @@ it('appends queued after an append with its own producer do not fail with it', a
   queue.expire(1_000);
   await turn();
   expect(codes).toHaveLength(1);
-  expect(connection.sent.map(({ origin }) => origin)).toEqual(['alone', 'gathered']);
+  expect(connection.sent.map(({ isGathered }) => isGathered)).toEqual([false, true]);
 });
 
 it('appends of different producers, such as wills, are in flight together while the writer is ready', async () => {
@@ -158,7 +158,7 @@ it.each([
   queue.pump();
   await turn();
   const group = connection.sent[0] as ShardAppendBatch;
-  group.fate = fate;
+  group.isWritten = fate === 'written';
   queue.lost(new StorageError('UNAVAILABLE', 'the connection broke'));
   await clock.advanceAndSettle(250);
   queue.settled(group, group.attempt, { kind: 'refused', error: new StorageError('OVERLOADED', 'busy') });

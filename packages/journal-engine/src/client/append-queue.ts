@@ -148,7 +148,7 @@ export class AppendQueue {
     const [next] = this.#waiting;
     if (!next || this.#isWindowFull(next)) return false;
     if (next.attempt > 0) return true;
-    const mayGrow = next.origin === 'gathered' && this.#waiting.length === 1 && this.#sent.length > 0;
+    const mayGrow = next.isGathered && this.#waiting.length === 1 && this.#sent.length > 0;
     const releasesHeld = next.delayMs === 0 && this.#sent.at(-1)?.delayMs !== 0;
     if (this.#isPartition && mayGrow && !releasesHeld && next.recordBytes < PARTITION_GROUP_BYTES) return false;
     if (next.ifEnd !== undefined && !next.producer && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
@@ -191,7 +191,7 @@ export class AppendQueue {
       this.lost(outcome.error);
       return;
     }
-    if (outcome.kind === 'refused' && outcome.error.code === 'SEQUENCE_GAP' && group.origin === 'gathered' && at > 0) {
+    if (outcome.kind === 'refused' && outcome.error.code === 'SEQUENCE_GAP' && group.isGathered && at > 0) {
       // Hold the error until the previous group settles, because that group's outcome explains the gap.
       group.gap = outcome.error;
       return;
@@ -214,7 +214,7 @@ export class AppendQueue {
 
   #done(group: ShardAppendBatch, firstOffset: number): void {
     this.progressed();
-    if (group.origin === 'gathered') this.#isEstablished = true;
+    if (group.isGathered) this.#isEstablished = true;
     this.#isWriterReady = true;
     this.#lastError = undefined;
     this.#deps.backoff.reset();
@@ -225,8 +225,8 @@ export class AppendQueue {
 
   #refused(group: ShardAppendBatch, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
-    const reason = group.origin === 'gathered' ? (this.#refusal ?? error) : error;
-    if (group.origin === 'gathered') this.#refusal = reason;
+    const reason = group.isGathered ? (this.#refusal ?? error) : error;
+    if (group.isGathered) this.#refusal = reason;
     const mayBeStored = error.next === 'unknown' || (group.isInDoubt && !CONCLUSIVE_CODES.has(error.code));
     group.reject(mayBeStored ? withUnknownOutcome(reason) : reason);
     if (error.code === 'SHARD_NOT_FOUND') this.#deps.forgetWriter(this.shard);
@@ -236,7 +236,7 @@ export class AppendQueue {
     const settled = this.#sent.length === 0 && (this.#waiting[0]?.attempt ?? 0) === 0;
     const refusal = this.#refusal;
     if (refusal === undefined || !settled) return;
-    const following = refusal.next === 'never' ? [] : this.#waiting.filter(({ origin }) => origin === 'gathered');
+    const following = refusal.next === 'never' ? [] : this.#waiting.filter(({ isGathered }) => isGathered);
     this.#waiting = this.#waiting.filter((group) => !following.includes(group));
     this.#startEpoch();
     for (const group of following) this.#reject(group, refusal);
@@ -251,7 +251,7 @@ export class AppendQueue {
     this.#epoch++;
     this.#sequence = 0;
     this.#isEstablished = false;
-    for (const group of this.#waiting) if (group.origin === 'gathered') group.producer = undefined;
+    for (const group of this.#waiting) if (group.isGathered) group.producer = undefined;
   }
 
   /** Requeues all in-flight appends, to be resent in order after a new writer lookup. */
@@ -263,7 +263,7 @@ export class AppendQueue {
     for (const group of this.#sent) {
       group.attempt++;
       group.gap = undefined;
-      group.isInDoubt = group.fate === 'written';
+      group.isInDoubt = group.isWritten;
     }
     this.#waiting = [...this.#takeSent(), ...this.#waiting];
     if (this.#writer.kind === 'known') this.#writer = { kind: 'unknown' };
@@ -304,7 +304,7 @@ export class AppendQueue {
     if (!oldest || oldest.createdMs > cutoffMs || (this.#progressMs > cutoffMs && !ignoresProgress)) return;
     const isOld = ({ attempt, createdMs }: ShardAppendBatch) => attempt > 0 || createdMs <= cutoffMs;
     // A gathered group that times out also fails all later gathered groups. A standalone group affects no others.
-    const isGathered = ({ origin }: ShardAppendBatch) => origin === 'gathered';
+    const isGathered = (group: ShardAppendBatch) => group.isGathered;
     const failsFollowing = [...this.#sent, ...this.#waiting].some((group) => isGathered(group) && isOld(group));
     const isExpired = (group: ShardAppendBatch) => isOld(group) || (failsFollowing && isGathered(group));
     const expired = [...this.#takeSent(), ...this.#waiting.filter(isExpired)];
@@ -344,7 +344,7 @@ export class AppendQueue {
   /** Rejects a group. If the group may have been stored and the shard still exists, the error is UNKNOWN_OUTCOME. */
   #reject(group: ShardAppendBatch, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
-    const isUnknown = group.fate === 'written' && error.code !== 'SHARD_NOT_FOUND';
+    const isUnknown = group.isWritten && error.code !== 'SHARD_NOT_FOUND';
     const text = `${error.message}; the append may have been stored`;
     group.reject(isUnknown ? new StorageError('UNKNOWN_OUTCOME', text, { cause: error }) : error);
   }

@@ -28,10 +28,10 @@ export class ShardAppendBatch {
   readonly createdMs: number;
   readonly appends: WaitingAppend[] = [];
   /**
-   * `alone`: a single append with a caller-supplied producer or an `ifEnd` condition. It does not use the queue's
+   * False for a single append with a caller-supplied producer or an `ifEnd` condition, which does not use the queue's
    * sequence.
    */
-  readonly origin: 'gathered' | 'alone';
+  readonly isGathered: boolean;
   readonly ifEnd: number | undefined;
   producer: Producer | undefined;
   hints: RangeHint[] | undefined;
@@ -42,8 +42,8 @@ export class ShardAppendBatch {
   priority: AppendOptions['priority'] = 'reclaim';
   recordCount = 0;
   recordBytes = 0;
-  /** `written`: the group may have reached a journal node. */
-  fate: 'unsent' | 'written' = 'unsent';
+  /** Whether the group may have reached a journal node. */
+  isWritten = false;
   /** Whether an attempt before the current one may have been stored. */
   isInDoubt = false;
   /**
@@ -59,7 +59,7 @@ export class ShardAppendBatch {
     this.createdMs = createdMs;
     this.producer = producer;
     this.ifEnd = ifEnd;
-    this.origin = producer || ifEnd !== undefined ? 'alone' : 'gathered';
+    this.isGathered = !producer && ifEnd === undefined;
   }
 
   /**
@@ -67,12 +67,12 @@ export class ShardAppendBatch {
    * continues from it. A group that may have been stored cannot grow either.
    */
   takes(recordCount: number, recordBytes: number): boolean {
-    if (this.origin === 'alone' || this.producer !== undefined || this.fate === 'written') return false;
+    if (!this.isGathered || this.producer !== undefined || this.isWritten) return false;
     return this.recordCount + recordCount <= GROUP_RECORDS_MAX && this.recordBytes + recordBytes <= GROUP_BYTES_MAX;
   }
 
   add(append: WaitingAppend, recordBytes: number, { feedHints = [], delayMs = 0, priority }: AppendOptions = {}): void {
-    const isFree = this.origin === 'gathered' ? this.producer === undefined : this.appends.length === 0;
+    const isFree = this.isGathered ? this.producer === undefined : this.appends.length === 0;
     assert(isFree, 'a group does not grow after it has a sequence');
     this.delayMs = this.appends.length === 0 ? delayMs : Math.min(this.delayMs, delayMs);
     if (!freesSpace({ priority, records: append.records })) this.priority = undefined;

@@ -124,25 +124,26 @@ export class ReReplicationController {
     const replaced = await this.#replaceWriters(loaded, nodes);
     if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
     await this.#clearLostTieredReplicas(loaded, nodes);
-    if (hasChanged || isNewPolicy || replaced === 'moving') this.#busyUntilMs = clock.now() + BUSY_MS;
+    const areWritersMoving = replaced === 'moving';
+    if (hasChanged || isNewPolicy || areWritersMoving) this.#busyUntilMs = clock.now() + BUSY_MS;
     // A new rate applies at once.
     if (isNewPolicy) this.#nextRepairMs = Math.min(this.#nextRepairMs, clock.now());
     this.#policyRevision = policyRevision;
-    await this.#reassign({ shards: loaded.shards, segments: loaded.segments, nodes, policy }, replaced);
+    await this.#reassign({ shards: loaded.shards, segments: loaded.segments, nodes, policy }, { areWritersMoving });
     this.#lastStandings = standings;
     this.#auditedAtMs = clock.now();
   }
 
   /** Plans the work for repair(), and balances the writers if nothing is more urgent. */
-  async #reassign(state: ClusterState, writers: 'unchanged' | 'moving'): Promise<void> {
+  async #reassign(state: ClusterState, { areWritersMoving }: { readonly areWritersMoving: boolean }): Promise<void> {
     const { clock } = this.#deps;
     const { nodes, policy } = state;
     const rebalances = isRebalancing(policy, nodes);
     const isSteady = rebalances || clock.now() - this.#steadySinceMs >= this.#options.rebalanceDelayMs;
     this.#repairs = this.#failed.due(this.#plan(state).filter(({ kind }) => isSteady || kind !== 'move'));
     const isRepaired = this.#repairs.every((repair) => repair.kind !== 'add' || this.#failed.has(repair));
-    const mayBalance = isSteady && writers === 'unchanged' && isRepaired;
-    const moves = mayBalance ? planBalance(state, nodes, rebalances ? 'any node' : 'followers') : [];
+    const mayBalance = isSteady && !areWritersMoving && isRepaired;
+    const moves = mayBalance ? planBalance(state, nodes, { toAnyNode: rebalances }) : [];
     if (rebalances || moves.length > 0 || hasOtherFactor(state)) this.#busyUntilMs = clock.now() + BUSY_MS;
     await this.#requestTakeovers(moves, 'moving a shard to a less loaded node');
     if (this.#repairs.length === 0) await this.#completeReassignment(state, this.#policyRevision);

@@ -42,7 +42,7 @@ export function reassignmentProgress(
     isKept(shard.record) ? shard : { ...shard, record: withTargetFactor(shard.record, state) },
   );
   const { segments, ...work } = applyPlan({ ...state, shards });
-  const writerMoves = isRebalancing(policy, nodes) ? planBalance(state, nodes, 'any node') : [];
+  const writerMoves = isRebalancing(policy, nodes) ? planBalance(state, nodes, { toAnyNode: true }) : [];
   const toUpdate = new Set(writerMoves.map(({ record }) => record.uid));
   let blockedSegments = 0;
   for (const [at, { record }] of shards.entries()) {

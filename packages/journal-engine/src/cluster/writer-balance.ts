@@ -34,7 +34,7 @@ interface Load {
 export function planBalance(
   loaded: Pick<LoadedRegistry, 'shards' | 'segments'>,
   nodes: readonly NodeView[],
-  targets: 'followers' | 'any node' = 'followers',
+  { toAnyNode = false } = {},
 ): readonly WriterMove[] {
   const sets = new Map<string | undefined, LoadedRegistry['shards'][number][]>();
   for (const shard of loaded.shards) {
@@ -45,8 +45,8 @@ export function planBalance(
   const { segments } = loaded;
   const moves = [...sets].flatMap(([set, shards]) =>
     set === undefined
-      ? balance({ shards, segments }, nodes, targets, IMBALANCE_MAX)
-      : balance({ shards, segments }, nodes, 'any node', 1),
+      ? balance({ shards, segments }, nodes, { toAnyNode, imbalanceMax: IMBALANCE_MAX })
+      : balance({ shards, segments }, nodes, { toAnyNode: true, imbalanceMax: 1 }),
   );
   return moves.slice(0, MOVES_MAX);
 }
@@ -54,8 +54,7 @@ export function planBalance(
 function balance(
   loaded: Pick<LoadedRegistry, 'shards' | 'segments'>,
   nodes: readonly NodeView[],
-  targets: 'followers' | 'any node',
-  imbalanceMax: number,
+  { toAnyNode, imbalanceMax }: { readonly toAnyNode: boolean; readonly imbalanceMax: number },
 ): readonly WriterMove[] {
   const usable = nodes.filter(
     ({ standing, mode, full, isUnreached }) => standing === 'live' && mode === 'serves' && !full && !isUnreached,
@@ -84,7 +83,7 @@ function balance(
     for (const load of loads) {
       if (!most || most.count <= load.count * imbalanceMax + 1) return undefined;
       for (const [at, record] of most.shards.entries()) {
-        const to = targets === 'followers' ? replicaOn(record, load.node) : viewOf(serving, load.node)?.replica;
+        const to = toAnyNode ? viewOf(serving, load.node)?.replica : replicaOn(record, load.node);
         if (!to) continue;
         most.shards.splice(at, 1);
         most.count--;

@@ -109,5 +109,7 @@ it('moves other shards before a private one', () => {
     record: { name, replication: 3, writer: { node: 1 } },
   }));
   const loaded = { shards, segments: new Map() } as unknown as LoadedRegistry;
-  expect(planBalance(loaded, [node(1), node(2)], 'any node').map(({ record }) => record.name)).toEqual(['t/streams/a']);
+  expect(planBalance(loaded, [node(1), node(2)], { toAnyNode: true }).map(({ record }) => record.name)).toEqual([
+    't/streams/a',
+  ]);
 });

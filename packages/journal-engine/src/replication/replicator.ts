@@ -164,12 +164,12 @@ export class Replicator {
   }
 
   start(): void {
-    this.#schedule('active');
+    this.#schedule({ isIdle: false });
   }
 
-  #schedule(writers: 'active' | 'idle'): void {
+  #schedule({ isIdle }: { readonly isIdle: boolean }): void {
     const { clock } = this.#deps;
-    const delayMs = this.#options.followerCheckIntervalMs * (writers === 'idle' ? 2 : 1);
+    const delayMs = this.#options.followerCheckIntervalMs * (isIdle ? 2 : 1);
     const dueMs = clock.now() + delayMs;
     const check = (): void => {
       if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.onProcessPause();
@@ -355,8 +355,8 @@ export class Replicator {
     return undefined;
   }
 
-  #checkWriters(): 'active' | 'idle' {
-    let writers: 'active' | 'idle' = 'idle';
+  #checkWriters(): { readonly isIdle: boolean } {
+    let isIdle = true;
     const nodes = this.#deps.directory.known;
     if (this.#placed.nodes !== nodes) this.#placed = placementsAmong(nodes, this.#deps.access.node);
     const { writable, placements, wellPlaced } = this.#placed;
@@ -369,7 +369,7 @@ export class Replicator {
         continue;
       }
       if (wellPlaced.has(quorum.segment) && quorum.isIdle && !this.#due.has(quorum)) continue;
-      writers = 'active';
+      isIdle = false;
       const count = this.#deps.directory.copiesFor(this.#nextFactor(quorum));
       const seed = this.#deps.directory.seedFor(placed(log));
       const { replica } = handle.disk;
@@ -387,7 +387,7 @@ export class Replicator {
       push.close();
       this.#pushes.delete(name);
     }
-    return writers;
+    return { isIdle };
   }
 
   /** `next` is the replica set that a new segment would get. */

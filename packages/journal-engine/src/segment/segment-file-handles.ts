@@ -48,7 +48,7 @@ interface OpenFile {
 
 interface Use {
   readonly mode: 'read' | 'read-write';
-  readonly effect: 'none' | 'dirties';
+  readonly dirties: boolean;
 }
 
 export interface DirectoryFilesOptions {
@@ -61,8 +61,8 @@ export interface DirectoryFilesOptions {
 /** Maximum concurrent syncs. The Node.js thread pool is shared with the WAL. */
 const SYNCS = 4;
 
-const READ: Use = { mode: 'read', effect: 'none' };
-const WRITE: Use = { mode: 'read-write', effect: 'dirties' };
+const READ: Use = { mode: 'read', dirties: false };
+const WRITE: Use = { mode: 'read-write', dirties: true };
 
 /** The segment files of one disk. */
 export class DirectoryFiles implements SegmentFiles {
@@ -223,18 +223,18 @@ export class DirectoryFiles implements SegmentFiles {
     if (names?.size === 0) this.#names.delete(stemOf(name));
   }
 
-  async #use<T>(name: string, { mode, effect }: Use, act: (file: DiskFile) => Promise<T>): Promise<T> {
+  async #use<T>(name: string, { mode, dirties }: Use, act: (file: DiskFile) => Promise<T>): Promise<T> {
     const open = this.#acquire(name, mode);
     open.users++; // prevents the file from being closed
     try {
       const file = await open.file;
-      if (effect === 'dirties') open.dirty = true;
+      if (dirties) open.dirty = true;
       return await act(file);
     } finally {
       open.users--;
       assert(open.users >= 0, 'the use count of a file is not negative');
       if (open.removed && open.users === 0) await open.file.then((file) => file.close()).catch(() => {});
-      else await this.#closeIdle(effect);
+      else await this.#closeIdle({ dirties });
     }
   }
 
@@ -270,10 +270,10 @@ export class DirectoryFiles implements SegmentFiles {
   }
 
   /** Closes idle files beyond the limit. Only a writer waits for a dirty file to be synced. */
-  async #closeIdle(effect: 'none' | 'dirties'): Promise<void> {
+  async #closeIdle({ dirties }: Pick<Use, 'dirties'>): Promise<void> {
     for (const [name, open] of this.#open) {
       if (this.#open.size <= this.#options.openFilesMax) return;
-      if (open.users > 0 || (open.dirty && effect === 'none')) continue;
+      if (open.users > 0 || (open.dirty && !dirties)) continue;
       if (open.dirty) await this.#sync(open);
       if (open.users > 0 || open.dirty || this.#open.get(name) !== open) continue; // the file was used in the meantime
       this.#open.delete(name);

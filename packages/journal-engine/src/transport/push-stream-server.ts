@@ -23,7 +23,7 @@ export interface ServePushDeps {
 
 export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServePushDeps): void {
   const { clock, to, replicas, gone } = deps;
-  let state: 'open' | 'over' = 'open';
+  let hasEnded = false;
   let gathered: PushReply[] = [];
   let awaitsDisk = false;
   /** When the frame that is arriving began, or its progress was last reported. */
@@ -33,17 +33,17 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
     const answers = gathered;
     gathered = [];
     assert(answers.length > 0, 'only the welcome message is empty');
-    if (state === 'open') call.write(encodeAnswers(answers));
+    if (!hasEnded) call.write(encodeAnswers(answers));
   };
   const sink = replicas.accept(to, (answers) => {
-    if (state === 'over' || answers.length === 0) return;
+    if (hasEnded || answers.length === 0) return;
     awaitsDisk = false;
     if (gathered.length === 0) queueMicrotask(flush);
     gathered.push(...answers);
   });
-  const over = () => {
-    if (state === 'over') return;
-    state = 'over';
+  const end = () => {
+    if (hasEnded) return;
+    hasEnded = true;
     gone();
     sink.ended();
   };
@@ -61,19 +61,19 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
   };
   const assembler = new FrameAssembler();
   call.on('data', (message: Buffer) => {
-    if (state === 'over') return;
+    if (hasEnded) return;
     try {
       const frames = assembler.add(message);
       if (frames === undefined) onSlice();
       else onFrames(decodePush(frames));
     } catch (error) {
-      over();
+      end();
       call.emit('error', { code: status.DATA_LOSS, details: `a message cannot be read: ${errorMessage(error)}` });
     }
   });
-  for (const event of ['error', 'cancelled', 'close']) call.on(event, over);
+  for (const event of ['error', 'cancelled', 'close']) call.on(event, end);
   call.on('end', () => {
-    over();
+    end();
     call.end();
   });
   call.sendMetadata(pushCapabilities());

@@ -68,14 +68,14 @@ export class SimWriters {
   /** Checks the writers' records in the final read. */
   verify(whole: ReadonlyMap<ShardId, WholeShard>): void {
     const found = whole.get(this.#deps.shard)?.found ?? [];
-    const lives = new Map<string, number>();
+    const epochs = new Map<string, number>();
     for (const [offset, { value }] of [...found].sort(([a], [b]) => a - b)) {
       const written = writtenBy(value);
       if (!written) continue;
       const { writer, epoch, ifEnd } = written;
-      const before = lives.get(writer) ?? 0;
+      const before = epochs.get(writer) ?? 0;
       assert(epoch >= before, `writer ${writer} of epoch ${epoch} wrote ${offset} after epoch ${before}`);
-      lives.set(writer, epoch);
+      epochs.set(writer, epoch);
       assert(ifEnd === undefined || ifEnd === offset, `${offset} was to be written at ${ifEnd} or not at all`);
     }
   }
@@ -89,11 +89,11 @@ export class SimWriters {
     const { prng: all, shard, seen } = this.#deps;
     const prng = all.fork(`${claim.epoch}`);
     if (!(await this.#claim(claim, prng))) return;
-    let next: 'to come' | 'there' = 'to come';
+    let hasSuccessor = false;
     while (!this.#stopped) {
       await this.#pause(prng);
-      if (next === 'to come' && prng.chance(1 / LIFE_STEPS)) {
-        next = 'there';
+      if (!hasSuccessor && prng.chance(1 / LIFE_STEPS)) {
+        hasSuccessor = true;
         this.#begin(claim.writer);
       }
       const options: AppendOptions = prng.chance(0.5) ? { ifEnd: await this.#readEnd(prng) } : {};
@@ -108,7 +108,7 @@ export class SimWriters {
       if (answer.kind === 'answer') this.calls.written++;
       if (isRefused(answer, 'END_MOVED')) this.calls.moved++;
       if (!isRefused(answer, 'CLAIM_FENCED')) continue;
-      assert(next === 'there', `${claim.writer} of epoch ${claim.epoch} was fenced without a successor`);
+      assert(hasSuccessor, `${claim.writer} of epoch ${claim.epoch} was fenced without a successor`);
       this.calls.fenced++;
       return;
     }
