@@ -103,7 +103,7 @@ describe('a stream of proposals', () => {
     const ended = new Promise<MetaError>((resolve) => {
       told = resolve;
     });
-    const init = { address: server.address, group, where: 'anywhere', queuedMax, clock, ended: told } as const;
+    const init = { address: server.address, group, mayForward: true, queuedMax, clock, ended: told } as const;
     const stream = new ProposalStream({ ...init, open: () => stub.submit() });
     closing.push(() => {
       stream.close(new MetaError('CLOSED', 'The test is over.'));

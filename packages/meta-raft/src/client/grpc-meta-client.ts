@@ -65,8 +65,8 @@ type Transacted = Extract<CommandResult, { readonly kind: 'transacted' }>;
 
 interface Write {
   readonly options: CallOptions;
-  /** Whether applying the write twice, on a service without deduplication, would do harm. */
-  readonly twice: 'unsafe' | 'harmless';
+  /** Whether applying the write twice, on a service without deduplication, does no harm. */
+  readonly isSafeToRepeat: boolean;
   /** Counts the earlier attempts that may have been applied. */
   readonly tally?: { ambiguous: number };
 }
@@ -169,7 +169,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
     this.#unknownOptions.check('grantLease()', options);
     const request = { TTL: toTtlMs(ttlMs) / 1000, ID: '0' };
     // A retry may grant a second lease, but the orphaned one simply expires.
-    const granted = await this.#write({ options, twice: 'harmless' }, (attempt, identity) =>
+    const granted = await this.#write({ options, isSafeToRepeat: true }, (attempt, identity) =>
       this.#calls.call(({ lease }) => lease.leaseGrant.bind(lease), { request, attempt, options, identity }),
     );
     return { id: granted.ID, ttlMs: granted.TTL * 1000 };
@@ -196,7 +196,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
     const tally = { ambiguous: 0 };
     const request = { ID: toLeaseId(id) };
     try {
-      await this.#write({ options, twice: 'harmless', tally }, (attempt, identity) =>
+      await this.#write({ options, isSafeToRepeat: true, tally }, (attempt, identity) =>
         this.#calls.call(({ lease }) => lease.leaseRevoke.bind(lease), { request, attempt, options, identity }),
       );
     } catch (error) {
@@ -245,8 +245,8 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
 
   async #transact(transaction: StateTransaction, options: CallOptions): Promise<Transacted> {
     const tally = { ambiguous: 0 };
-    const twice = this.#lacksDeduplication && isAppliedAtMostOnce(transaction) ? 'harmless' : 'unsafe';
-    const result = await this.#write({ options, twice, tally }, (attempt, identity) =>
+    const isSafeToRepeat = this.#lacksDeduplication && isAppliedAtMostOnce(transaction);
+    const result = await this.#write({ options, isSafeToRepeat, tally }, (attempt, identity) =>
       this.#transactOnce(transaction, { attempt, options, identity }),
     );
     if (this.#lacksDeduplication && tally.ambiguous > 0 && result.branch === 'otherwise') throw ambiguousRetry();
@@ -304,7 +304,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async #write<Result>(
-    { options, twice, tally }: Write,
+    { options, isSafeToRepeat, tally }: Write,
     call: (attempt: Attempt, identity: RequestIdentity) => Promise<Result>,
   ): Promise<Result> {
     checkCallOptions(options);
@@ -319,7 +319,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
     try {
       return await this.#calls.attempts(
         options,
-        (error) => repeats || twice === 'harmless' || error.next !== 'unknown',
+        (error) => repeats || isSafeToRepeat || error.next !== 'unknown',
         (attempt) => {
           if (tally) tally.ambiguous = attempt.ambiguous;
           return call(attempt, { ...identity, attempt: 1 + attempt.ambiguous }).catch((error: unknown) => {

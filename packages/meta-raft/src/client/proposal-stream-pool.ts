@@ -49,7 +49,7 @@ export class ProposalStreamPool {
     const stream: ProposalStream = new ProposalStream({
       address: endpoint.address,
       group: GROUP_IDS[this.#group],
-      where: 'anywhere',
+      mayForward: true,
       open: () => endpoint.proposals.submit(this.#endpoints.metadata()),
       clock: this.#clock,
       // RequestSequence enforces this limit before writes get here.

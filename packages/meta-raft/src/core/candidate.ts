@@ -13,8 +13,8 @@ import type { LogPosition, VoteRequest, VoteResponse } from './types.js';
  * they won.
  */
 export function mayCampaign(state: RaftState): boolean {
-  const { log, membership, voting } = state;
-  if (voting === 'suspended' || state.role.kind === 'leader' || !isVoter(membership, state.id) || log.pendingSnapshot)
+  const { log, membership, isVotingSuspended } = state;
+  if (isVotingSuspended || state.role.kind === 'leader' || !isVoter(membership, state.id) || log.pendingSnapshot)
     return false;
   // With a committed but unapplied membership change, the node would campaign in an outdated voter set.
   return !log.hasMembershipBetween(log.appliedIndex, log.commitIndex);

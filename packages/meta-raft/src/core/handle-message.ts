@@ -21,7 +21,7 @@ import type { RaftState } from './raft-state.js';
 import type { Message } from './types.js';
 
 export function handleMessage(state: RaftState, message: Message): void {
-  if (state.voting === 'suspended' && isVoteRequest(message)) return;
+  if (state.isVotingSuspended && isVoteRequest(message)) return;
   if (message.term > state.term) {
     if (!admitsHigherTerm(state, message)) return;
   } else if (message.term < state.term) {

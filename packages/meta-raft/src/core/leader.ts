@@ -104,7 +104,7 @@ export function leaderTick(state: RaftState, leader: Leader): void {
   state.electionElapsed++;
   if (state.electionElapsed >= state.config.electionTicks) {
     state.electionElapsed = 0;
-    if (state.voting === 'open' && !hasActiveQuorum(state, leader)) {
+    if (!state.isVotingSuspended && !hasActiveQuorum(state, leader)) {
       becomeFollower(state, state.term, undefined);
       return;
     }

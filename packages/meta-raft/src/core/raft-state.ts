@@ -46,8 +46,6 @@ export interface Leader {
 
 export type Role = Follower | PreCandidate | Candidate | Leader;
 
-export type Voting = 'open' | 'suspended';
-
 export interface RaftStateOptions {
   readonly id: NodeId;
   readonly config: RaftConfig;
@@ -67,7 +65,7 @@ export class RaftState {
   #votedFor: NodeId | undefined;
   membership: Membership;
   /** See Raft.setVoting(). */
-  voting: Voting = 'open';
+  isVotingSuspended = false;
   role: Role = { kind: 'follower', leader: undefined };
   /** Ticks since startup. */
   ticks = 0;

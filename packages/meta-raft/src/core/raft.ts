@@ -17,7 +17,7 @@ import * as leading from './leader.js';
 import { changeMembership } from './membership.js';
 import { decodeMembershipChange } from './membership-codec.js';
 import { RaftLog, type RestoredLog } from './raft-log.js';
-import { RaftState, type Role, type Voting } from './raft-state.js';
+import { RaftState, type Role } from './raft-state.js';
 import type { ReadPace } from './read-index-queue.js';
 import type { CommittedSlice, Ready, StorageWrite } from './ready.js';
 import { isActive, peersCatchUpFrom, sendAppends } from './replicate.js';
@@ -171,8 +171,8 @@ export class Raft {
    * A suspended node neither sends nor handles vote requests, because an election could raise its term above the term
    * of a live leader. A suspended leader stays leader even without a quorum, because no successor could be elected.
    */
-  setVoting(voting: Voting): void {
-    this.#state.voting = voting;
+  setVoting({ isSuspended }: { readonly isSuspended: boolean }): void {
+    this.#state.isVotingSuspended = isSuspended;
   }
 
   /**

@@ -7,7 +7,7 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 export class ApplyQueue {
   readonly #onFailure: (error: unknown) => void;
   readonly #jobs = new SerialQueue();
-  #state: 'open' | 'ended' = 'open';
+  #hasEnded = false;
 
   constructor(onFailure: (error: unknown) => void) {
     this.#onFailure = onFailure;
@@ -16,11 +16,11 @@ export class ApplyQueue {
   /** Adds a job. The job is dropped if the queue has stopped. */
   add(job: () => Promise<void>): void {
     void this.#jobs.run(async () => {
-      if (this.#state === 'ended') return;
+      if (this.#hasEnded) return;
       try {
         await job();
       } catch (error) {
-        this.#state = 'ended';
+        this.#hasEnded = true;
         this.#onFailure(error);
       }
     });
@@ -32,6 +32,6 @@ export class ApplyQueue {
   }
 
   end(): void {
-    this.#state = 'ended';
+    this.#hasEnded = true;
   }
 }

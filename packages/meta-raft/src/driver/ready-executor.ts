@@ -41,7 +41,7 @@ export class ReadyExecutor<Result> {
   /** The write whose snapshot is being installed, and all later writes. */
   #blocked: StorageWrite[] | undefined;
   #released: StorageWrite[] = [];
-  #compaction: 'idle' | 'running' = 'idle';
+  #isCompacting = false;
 
   constructor(options: ReadyExecutorOptions<Result>) {
     const { raft, stateMachine, spool, clock, logger, requestTurn, sendSnapshot } = options;
@@ -156,8 +156,8 @@ export class ReadyExecutor<Result> {
     const { raft, stateMachine, compaction } = this.#options;
     const limits = limitsFor(compaction, raft.membership, stateMachine.copiedBytes);
     const point = compactionPoint(limits, raft.log, raft.membersCatchUpFrom);
-    if (point === undefined || this.#compaction === 'running') return;
-    this.#compaction = 'running';
+    if (point === undefined || this.#isCompacting) return;
+    this.#isCompacting = true;
     const cut = () => this.#compact(point);
     if (stateMachine.keepCopy) void stateMachine.keepCopy().then(cut);
     else cut();
@@ -175,7 +175,7 @@ export class ReadyExecutor<Result> {
       });
       const base = durable && raft.compact(Math.min(point, durable.index));
       const done = () => {
-        this.#compaction = 'idle';
+        this.#isCompacting = false;
       };
       if (base) compact(base).then(done, failed);
       else done();

@@ -21,7 +21,7 @@ export class MemoryStateAccess implements StateAccess {
   readonly #clock: Clock;
   readonly #leases: LeaseDeadlines;
   #index = 0;
-  #reachability: 'reachable' | 'unreachable' = 'reachable';
+  #isReachable = true;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -71,7 +71,7 @@ export class MemoryStateAccess implements StateAccess {
   }
 
   setReachability(reachability: 'reachable' | 'unreachable'): void {
-    this.#reachability = reachability;
+    this.#isReachable = reachability === 'reachable';
   }
 
   close(): void {
@@ -107,7 +107,7 @@ export class MemoryStateAccess implements StateAccess {
   }
 
   #checkReachable(): void {
-    if (this.#reachability === 'reachable') return;
+    if (this.#isReachable) return;
     throw new MetaError('UNAVAILABLE', 'The metadata service was made unreachable by the test. Nothing was done.');
   }
 }

@@ -41,7 +41,7 @@ export function createLeaseService(context: ServiceContext): LeaseServer {
       stream.on('end', () => void Promise.all(pending).then(() => stream.end()));
       stream.on('error', () => {}); // the client disconnected; there is nothing to clean up
     },
-    leaseTimeToLive: unary((request) => timeToLive(context, request.ID, request.keys ? 'with-keys' : 'alone')),
+    leaseTimeToLive: unary((request) => timeToLive(context, request.ID, { withKeys: request.keys })),
     leaseLeases: unary(async (): Promise<LeaseLeasesResponse> => {
       await context.access.readBarrier();
       const leases = context.access.state.leases.all().map(({ id }) => ({ ID: id }));
@@ -83,12 +83,12 @@ async function ttlAfterKeepAlive(context: ServiceContext, id: string): Promise<n
 async function timeToLive(
   context: ServiceContext,
   id: string,
-  extent: 'alone' | 'with-keys',
+  { withKeys }: { readonly withKeys: boolean },
 ): Promise<LeaseTimeToLiveResponse> {
   try {
     const { remainingMs } = await context.access.leaseRemaining(id);
     const { leases } = context.access.state;
-    const keys = extent === 'with-keys' ? leases.keysOf(id).map(keyToBytes) : [];
+    const keys = withKeys ? leases.keysOf(id).map(keyToBytes) : [];
     return {
       header: responseHeader(context),
       ID: id,

@@ -99,7 +99,7 @@ interface LeaderConnection {
   /** The proposal stream, or `unary` if the leader does not support it. */
   proposals: ProposalStream | 'unary' | undefined;
   /** Keep-alives use the stream if possible, because a unary call costs both sides several times as much. */
-  leases: 'streamed' | 'unary';
+  streamsKeepAlives: boolean;
   /** The start of the current connection attempt; undefined while connected. */
   connectingSinceMs: number | undefined;
   /** Since when the node denies being the leader. If that lasts, an outdated name has led to another node. */
@@ -170,14 +170,14 @@ export class GrpcLeaderCalls implements LeaderCalls {
     connection: LeaderConnection,
     id: LeaseId,
   ): Promise<{ readonly ttlMs: number }> {
-    if (connection.leases === 'unary') return this.#keepLeaseAliveUnary(leader, id);
+    if (!connection.streamsKeepAlives) return this.#keepLeaseAliveUnary(leader, id);
     const { timeoutMs } = this.#deps;
     try {
       const result = await this.#stream(connection).submit(NO_COMMAND, { timeoutMs, keepAlive: id });
       return { ttlMs: accepted(result, 'lease-granted').ttlMs };
     } catch (error) {
       if (!(error instanceof MetaError) || !['INVALID', 'NOT_SUPPORTED'].includes(error.code)) throw error;
-      connection.leases = 'unary'; // the leader runs an older version
+      connection.streamsKeepAlives = false; // the leader runs an older version
       return this.#keepLeaseAliveUnary(leader, id);
     }
   }
@@ -236,7 +236,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
       client,
       streams,
       proposals: undefined,
-      leases: 'streamed',
+      streamsKeepAlives: true,
       connectingSinceMs: undefined,
       denyingSinceMs: undefined,
     };
@@ -266,7 +266,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
     const stream: ProposalStream = new ProposalStream({
       address: connection.address,
       group,
-      where: 'here',
+      mayForward: false,
       open: () => connection.streams.submit(this.#metadata()),
       clock,
       queuedMax: QUEUED_MAX,

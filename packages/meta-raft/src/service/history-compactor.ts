@@ -50,7 +50,7 @@ export class HistoryCompactor {
   #samples: Sample[] = [];
   #timer: Timer | undefined;
   #term: number | undefined;
-  #state: 'idle' | 'compacting' = 'idle';
+  #isCompacting = false;
 
   constructor(options: HistoryOptions, deps: HistoryCompactorDeps) {
     this.#options = options;
@@ -98,10 +98,10 @@ export class HistoryCompactor {
   }
 
   async #compact(): Promise<void> {
-    if (this.#state === 'compacting' || this.#term === undefined) return;
-    this.#state = 'compacting';
+    if (this.#isCompacting || this.#term === undefined) return;
+    this.#isCompacting = true;
     await this.#compactTo(this.#due());
-    this.#state = 'idle';
+    this.#isCompacting = false;
   }
 
   /** Proposes compaction up to a revision, split into several commands. Never rejects. */

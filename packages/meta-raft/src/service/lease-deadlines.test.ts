@@ -42,7 +42,7 @@ it('a check is urgent only if a lease is about to expire', async () => {
   const deadlines = new LeaseDeadlines({
     clock,
     expire: async ({ id }) => deadlines.removed(id),
-    confirm: async (check) => void checks.push(`${check} at ${clock.now()}`),
+    confirm: async ({ isUrgent }) => void checks.push(`${isUrgent ? 'urgent' : 'routine'} at ${clock.now()}`),
   });
   deadlines.lead(1, [lease('a', 2_200)]);
   await clock.advanceAndSettle(1_000);

@@ -12,10 +12,10 @@ export interface LeaseDeadlinesDeps {
   readonly expire: (lease: LeaseRecord, term: number) => Promise<void>;
   /**
    * Resolves once this node's leadership has been confirmed again, and earlier keep-alives have been processed. Absent
-   * if no other node could be leader. A `routine` check may wait for the next heartbeats, because no lease is about to
-   * expire.
+   * if no other node could be leader. A check that is not urgent may wait for the next heartbeats, because no lease is
+   * about to expire.
    */
-  readonly confirm?: (check: 'routine' | 'urgent') => Promise<void>;
+  readonly confirm?: (check: { readonly isUrgent: boolean }) => Promise<void>;
   /** Called when leases were reset to their full TTL after a stall. */
   readonly onStall?: (standstillMs: number, leases: number) => void;
 }
@@ -181,7 +181,7 @@ export class LeaseDeadlines {
       this.#confirmed(check.dueMs, startedMs);
       return;
     }
-    confirm(this.#isAnyDueBy(startedMs + CHECK_INTERVAL_MS) ? 'urgent' : 'routine').then(
+    confirm({ isUrgent: this.#isAnyDueBy(startedMs + CHECK_INTERVAL_MS) }).then(
       () => {
         if (this.#check === check) this.#confirmed(check.dueMs, startedMs);
       },

@@ -88,8 +88,8 @@ export class ReplicatedStateAccess implements StateAccess {
     this.#leases = new LeaseDeadlines({
       clock,
       expire: (lease, term) => this.#expire(lease, term),
-      confirm: async (check) => {
-        const mayWait = check === 'routine' && heartbeatMs <= HEARTBEAT_MS_MAX;
+      confirm: async ({ isUrgent }) => {
+        const mayWait = !isUrgent && heartbeatMs <= HEARTBEAT_MS_MAX;
         await replication.readBarrier({ pace: mayWait ? 'with heartbeats' : 'at once' });
         // Keep-alives may have been waiting for the same heartbeat response. Let them renew their leases before any
         // lease is expired.

@@ -32,7 +32,7 @@ export class DiskSpaceGuard {
   readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger };
   readonly #ballast: DiskSpaceReserve;
   #timer: Timer | undefined;
-  #state: 'running' | 'stopped' = 'running';
+  #isStopped = false;
   #space: 'enough' | 'short' = 'enough';
   #freeBytes: number | undefined;
   /** The latest periodic check. */
@@ -70,7 +70,7 @@ export class DiskSpaceGuard {
 
   /** Resolves when the guard has stopped writing. */
   async stop(): Promise<void> {
-    this.#state = 'stopped';
+    this.#isStopped = true;
     this.#timer?.cancel();
     await this.#checking;
   }
@@ -128,12 +128,12 @@ export class DiskSpaceGuard {
 
   async #checkAndHold(): Promise<void> {
     const space = await this.check();
-    if (space === 'short' || this.#state === 'stopped' || (await this.#ballast.isHeld())) return;
+    if (space === 'short' || this.#isStopped || (await this.#ballast.isHeld())) return;
     if ((this.#freeBytes ?? 0) > (await this.#resumeBytes())) await this.#ballast.hold();
   }
 
   #arm(delayMs: number): void {
-    if (this.#state === 'stopped') return;
+    if (this.#isStopped) return;
     const check = (): void => {
       this.#checking = this.#checkAndHold().then(async () => this.#arm(await this.#nextCheckMs()));
     };

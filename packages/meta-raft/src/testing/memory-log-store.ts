@@ -38,7 +38,7 @@ export class MemoryLogStore implements LogStore {
    */
   health: 'works' | 'hangs' | 'fails' | 'crashed' = 'works';
   #pending: PendingWrite[] = [];
-  #sync: 'idle' | 'running' = 'idle';
+  #isSyncing = false;
 
   constructor(options: MemoryLogStoreOptions) {
     this.#disk = options.disk;
@@ -79,12 +79,12 @@ export class MemoryLogStore implements LogStore {
   }
 
   #startSync(): void {
-    if (this.#sync === 'running' || this.health === 'hangs' || this.#pending.length === 0) return;
-    this.#sync = 'running';
+    if (this.#isSyncing || this.health === 'hangs' || this.#pending.length === 0) return;
+    this.#isSyncing = true;
     const group = this.#pending;
     this.#pending = [];
     this.#clock.setTimer(this.syncMs, () => {
-      this.#sync = 'idle';
+      this.#isSyncing = false;
       if (this.health === 'crashed') return;
       if (this.health === 'hangs') {
         this.#pending = [...group, ...this.#pending];

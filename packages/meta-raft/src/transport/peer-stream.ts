@@ -39,7 +39,7 @@ type StreamPhase =
   | {
       readonly phase: 'connecting';
       readonly call: PeerCall;
-      readonly peer: 'known' | 'stranger';
+      readonly isPeerKnown: boolean;
       readonly timer: Timer;
     }
   | { readonly phase: 'connected'; readonly call: PeerCall }
@@ -110,7 +110,7 @@ export class PeerStream {
     // Send nothing until the peer's incarnation is pinned. If it is already pinned, messages can be sent before the
     // peer responds. That is safe because the handshake names the incarnation, so any other node would reject the
     // stream.
-    const isOpen = phase.phase === 'connected' || (phase.phase === 'connecting' && phase.peer === 'known');
+    const isOpen = phase.phase === 'connected' || (phase.phase === 'connecting' && phase.isPeerKnown);
     if (!isOpen) {
       this.#drop(messages.length);
       return;
@@ -190,7 +190,7 @@ export class PeerStream {
     const timer = this.#init.clock.setTimer(CONNECT_MS_MAX, () =>
       this.#abandon(call, `no response within ${CONNECT_MS_MAX} ms`),
     );
-    return { phase: 'connecting', call, peer: isKnown ? 'known' : 'stranger', timer };
+    return { phase: 'connecting', call, isPeerKnown: isKnown, timer };
   }
 
   #abandon(call: PeerCall, details: string): void {

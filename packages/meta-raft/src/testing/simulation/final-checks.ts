@@ -21,8 +21,8 @@ export interface Evidence {
 export interface Verdict {
   /** One sentence per violation. */
   readonly faults: readonly string[];
-  /** `given up` if the search reached its step limit. */
-  readonly linearizability: 'judged' | 'given up';
+  /** False if the linearizability search reached its step limit. */
+  readonly isJudged: boolean;
 }
 
 const STEPS_MAX = 2_000_000;
@@ -45,7 +45,7 @@ export function judge({ clients, machine, atTheEnd, leasesEndByMs }: Evidence): 
   if (found.verdict === 'violated') {
     faults.push(`${found.partition} is not linearizable: no place for ${JSON.stringify(found.stuckAt)}`);
   }
-  return { faults, linearizability: found.verdict === 'unknown' ? 'given up' : 'judged' };
+  return { faults, isJudged: found.verdict !== 'unknown' };
 }
 
 /** Describes each node's groups, for diagnosing a stuck cluster. */

@@ -292,8 +292,8 @@ class MetaSimulation {
     const machine = this.#leader()?.running?.machine;
     assert(machine, 'a cluster that works has a leader');
     const leasesEndByMs = this.#world.nowMs - CALL_SETTLES_MS;
-    const { faults, linearizability } = judge({ clients: this.#clients, machine, atTheEnd, leasesEndByMs });
-    if (linearizability === 'given up') this.#unjudged++;
+    const { faults, isJudged } = judge({ clients: this.#clients, machine, atTheEnd, leasesEndByMs });
+    if (!isJudged) this.#unjudged++;
     assert(faults.length === 0, faults.slice(0, 3).join('; '));
   }
 

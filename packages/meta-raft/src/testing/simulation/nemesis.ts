@@ -58,7 +58,7 @@ export class Nemesis {
   readonly #deps: NemesisDeps;
   #chosen: readonly Fault[];
   readonly counts = new Map<Fault | DataLoss, number>();
-  #state: 'working' | 'stopped' = 'working';
+  #isStopped = false;
   readonly #budget: NodeLossBudget;
   readonly #damage: SimBitFlips;
 
@@ -89,7 +89,7 @@ export class Nemesis {
     const { world, prng, meanMs } = this.#deps;
     if (this.#chosen.length === 0) return;
     const next = () => {
-      if (this.#state === 'stopped') return;
+      if (this.#isStopped) return;
       this.#strike(prng.pick(this.#chosen));
       world.schedule(-Math.log(1 - prng.next()) * meanMs, { source: 'script', fire: next });
     };
@@ -105,7 +105,7 @@ export class Nemesis {
       ...this.#deps,
       prng: this.#deps.prng.fork('data loss'),
       budget: this.#budget,
-      isStopped: () => this.#state === 'stopped',
+      isStopped: () => this.#isStopped,
       crash: (node, what, downMs) => this.#crash(node, what, downMs),
       onLoss: (node, loss) => {
         this.counts.set(loss, 1);
@@ -122,7 +122,7 @@ export class Nemesis {
     const { world, prng, nodes, network } = this.#deps;
     let isolatedTerm = 0;
     const next = () => {
-      if (this.#state === 'stopped') return;
+      if (this.#isStopped) return;
       const leader = leaderOf(nodes, group);
       const raft = leader?.running?.groups.get(group)?.raft;
       const hasCommitted = raft?.role.kind === 'leader' && raft.status.commitIndex >= raft.role.firstIndex;
@@ -144,7 +144,7 @@ export class Nemesis {
     const { world, prng, nodes, network } = this.#deps;
     const { id } = prng.pick(nodes);
     const next = () => {
-      if (this.#state === 'stopped') return;
+      if (this.#isStopped) return;
       const target = this.#leader()?.id === id ? (id % nodes.length) + 1 : id;
       this.counts.set('leadership transfer', (this.counts.get('leadership transfer') ?? 0) + 1);
       network.cut((from) => from === target);
@@ -157,7 +157,7 @@ export class Nemesis {
 
   /** Stops injecting faults and repairs the network and disks. Pauses still run to their end. */
   heal(): void {
-    this.#state = 'stopped';
+    this.#isStopped = true;
     this.#deps.network.heal();
     for (const node of this.#deps.nodes) {
       node.slowness = 1;
@@ -277,7 +277,7 @@ export class Nemesis {
     world.schedule(500 + forMs, {
       source: 'script',
       fire: () => {
-        if (this.#state === 'working') network.cut(() => false);
+        if (!this.#isStopped) network.cut(() => false);
       },
     });
   }
@@ -304,8 +304,8 @@ export class Nemesis {
 
   #changeMembership(): void {
     const { prng } = this.#deps;
-    const lives = this.#deps.nodes.flatMap(({ running }) => running ?? []);
-    const leading = lives.find(({ groups }) => groups.get('metadata')?.raft.role.kind === 'leader');
+    const instances = this.#deps.nodes.flatMap(({ running }) => running ?? []);
+    const leading = instances.find(({ groups }) => groups.get('metadata')?.raft.role.kind === 'leader');
     const first = leading?.groups.get('metadata')?.group;
     if (!leading || !first) return;
     const { lost } = this;

@@ -17,7 +17,7 @@ const KEYS = 20;
 
 export class SimBackgroundWrites {
   readonly #deps: SimBackgroundWritesDeps;
-  #state: 'working' | 'stopped' = 'working';
+  #isStopped = false;
 
   constructor(deps: SimBackgroundWritesDeps) {
     this.#deps = deps;
@@ -28,7 +28,7 @@ export class SimBackgroundWrites {
   }
 
   stop(): void {
-    this.#state = 'stopped';
+    this.#isStopped = true;
   }
 
   #later(group: GroupName): void {
@@ -40,7 +40,7 @@ export class SimBackgroundWrites {
   }
 
   #write(group: GroupName): void {
-    if (this.#state === 'stopped') return;
+    if (this.#isStopped) return;
     const { prng, nodes } = this.#deps;
     const key = `${group} ${prng.between(1, KEYS)}`;
     const life = prng.pick(nodes).running?.groups.get(group);

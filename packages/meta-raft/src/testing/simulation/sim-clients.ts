@@ -53,7 +53,7 @@ export class SimClients {
   readonly #ended = new Map<string, number>();
   #values = 0;
   #leasesEnded = 0;
-  #state: 'working' | 'stopped' = 'working';
+  #isStopped = false;
 
   constructor(deps: SimClientsDeps) {
     this.#deps = deps;
@@ -80,7 +80,7 @@ export class SimClients {
 
   /** Stops new calls. Watches continue. */
   stop(): void {
-    this.#state = 'stopped';
+    this.#isStopped = true;
   }
 
   /** Returns a call that has been pending for too long on a live node. */
@@ -110,7 +110,7 @@ export class SimClients {
   }
 
   async #writeAndRead(name: string, prng: Prng): Promise<void> {
-    while (this.#state === 'working') {
+    while (!this.#isStopped) {
       await this.#pause(prng, this.#deps.pauseMs);
       const found = this.#pick(prng);
       if (!found) continue;
@@ -134,7 +134,7 @@ export class SimClients {
   }
 
   async #keepLeases(prng: Prng): Promise<void> {
-    while (this.#state === 'working') {
+    while (!this.#isStopped) {
       await this.#pause(prng, 1000);
       const found = this.#pick(prng);
       if (!found) continue;
@@ -236,7 +236,7 @@ export class SimClients {
 
   #pick(prng: Prng): Found | undefined {
     const node = prng.pick(this.#deps.nodes);
-    if (this.#state === 'stopped' && !this.#deps.isMember(node)) return undefined;
+    if (this.#isStopped && !this.#deps.isMember(node)) return undefined;
     const { running: instance } = node;
     return instance && { node, instance };
   }
@@ -247,7 +247,7 @@ export class SimClients {
   }
 
   #run(client: Promise<void>): void {
-    assert(this.#state === 'working', 'clients start once');
+    assert(!this.#isStopped, 'clients start once');
     client.catch((error: unknown) => this.#deps.violated(error));
   }
 }

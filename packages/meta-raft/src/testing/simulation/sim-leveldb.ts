@@ -51,8 +51,8 @@ export class SimLevel {
   #beforeTorn: Map<string, Buffer> | undefined;
   /** Set when a flush ran out of space. Writes fail until the next open. */
   #hasFailed = false;
-  /** With `full`, the next batch fails for lack of space. */
-  space: 'enough' | 'full' = 'enough';
+  /** Whether the next batch fails for lack of space. */
+  isFull = false;
 
   constructor(world: SimWorld, host: SimHost, prng: Prng) {
     this.#world = world;
@@ -118,12 +118,12 @@ export class SimLevel {
       },
       batch: async (operations: Operation[], options?: { readonly sync?: boolean }) => {
         await this.#answer();
-        this.#write(operations, options?.sync ? 'sync' : 'no-sync');
+        this.#write(operations, { sync: options?.sync === true });
       },
       clear: async (bounds: Bounds) => {
         await this.#answer();
         const doomed = select(this.#rows, bounds).map(([key]): Operation => ({ type: 'del', key }));
-        if (doomed.length > 0) this.#write(doomed, 'no-sync');
+        if (doomed.length > 0) this.#write(doomed, { sync: false });
       },
       snapshot: () => ({ rows: new Map(this.#rows), close: async () => {} }),
       iterator: (bounds: Bounds) => {
@@ -140,7 +140,7 @@ export class SimLevel {
         // The range is ignored, because LevelDB always flushes its log first.
         const log = this.#beginLog();
         await this.#answer();
-        if (this.space === 'full')
+        if (this.isFull)
           this.#hasFailed = true; // reported by the next write, not by this call
         else this.#writeTable(log);
       },
@@ -154,8 +154,8 @@ export class SimLevel {
     return this.#world.passed(delayMs, { host: this.#host, source: 'disk' });
   }
 
-  #write(operations: readonly Operation[], sync: 'sync' | 'no-sync'): void {
-    if ((this.space === 'full' || this.#hasFailed) && !this.#beforeTorn) {
+  #write(operations: readonly Operation[], { sync }: { readonly sync: boolean }): void {
+    if ((this.isFull || this.#hasFailed) && !this.#beforeTorn) {
       this.#beforeTorn = new Map(this.#rows);
       throw new SimDiskFault('ENOSPC', { kind: 'write', path: 'level' });
     }
@@ -168,7 +168,7 @@ export class SimLevel {
       this.#world.schedule(this.#prng.next() * TABLE_MS, { host: this.#host, source: 'disk', fire });
     }
     this.#log.batches.push(operations);
-    if (sync === 'sync') this.#log.synced = this.#log.batches.length;
+    if (sync) this.#log.synced = this.#log.batches.length;
   }
 
   #logs(): LogFile[] {

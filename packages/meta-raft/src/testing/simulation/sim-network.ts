@@ -74,11 +74,11 @@ export class SimNetwork {
   }
 
   /** Closes a dead process's sockets. If its machine is still up, reachable peers get a connection reset. */
-  detach(node: NodeId, farewell: 'said' | 'none'): void {
+  detach(node: NodeId, { resetsConnections }: { readonly resetsConnections: boolean }): void {
     this.#receivers.delete(node);
     this.#incarnations.delete(node);
     this.#answers.delete(node);
-    if (farewell === 'said') for (const other of this.#deps.hosts.keys()) this.reset(node, other);
+    if (resetsConnections) for (const other of this.#deps.hosts.keys()) this.reset(node, other);
   }
 
   /** Resets the connection from `from` to `to`, and notifies `to` if it is reachable. */

@@ -145,7 +145,7 @@ export class SimNode {
     this.#syncingSinceMs = undefined;
     this.#stalledUntilMs = 0;
     this.#running = undefined;
-    this.#deps.network.detach(this.id, what === 'process' ? 'said' : 'none');
+    this.#deps.network.detach(this.id, { resetsConnections: what === 'process' });
     if (what === 'power') {
       this.disk.crash();
       for (const level of this.#levels.values()) level.crash();
@@ -158,13 +158,13 @@ export class SimNode {
   /** Leaves only this many free bytes for the log and the state. */
   fillDisk(leftBytes: number): void {
     this.#disk.capacityBytes = this.#disk.usedBytes + leftBytes;
-    for (const level of this.#levels.values()) level.space = leftBytes > 0 ? 'enough' : 'full';
+    for (const level of this.#levels.values()) level.isFull = leftBytes <= 0;
   }
 
   /** Frees the disk space again. */
   clearDisk(): void {
     this.#disk.capacityBytes = Number.POSITIVE_INFINITY;
-    for (const level of this.#levels.values()) level.space = 'enough';
+    for (const level of this.#levels.values()) level.isFull = false;
   }
 
   /** Flips a bit in one group's state. Returns false if the state is empty. */
@@ -250,7 +250,7 @@ export class SimNode {
       space: () => ([...machines.values()].some(({ isFull }) => isFull) ? 'short' : guard.space),
       membershipChanged: () => alignment?.schedulePass(),
     });
-    const lives = new Map<GroupName, GroupInstance>();
+    const instances = new Map<GroupName, GroupInstance>();
     for (const [name, raft] of rafts) {
       const machine = machines.get(name);
       assert(machine, 'every group has a state');
@@ -265,14 +265,14 @@ export class SimNode {
         positions: positions.get(name),
       };
       const parts = { raft, machine, group: multi.addGroup<CommandResult>(options) };
-      lives.set(name, this.#serve(name, parts, lifePrng));
+      instances.set(name, this.#serve(name, parts, lifePrng));
     }
-    const [first, ...others] = [...lives.values()].map(({ group }): AlignedGroup => group);
+    const [first, ...others] = [...instances.values()].map(({ group }): AlignedGroup => group);
     assert(first, 'there is a first group');
     const retryMs = tickMs * core.electionTicks;
     alignment = new GroupMembershipSync({ first, others, clock, logger: nullLogger, retryMs });
     await guard.start();
-    this.#begin(lives, alignment);
+    this.#begin(instances, alignment);
     multi.start();
   }
 
@@ -322,15 +322,15 @@ export class SimNode {
     return disk;
   }
 
-  #begin(lives: ReadonlyMap<GroupName, GroupInstance>, alignment: GroupMembershipSync): void {
+  #begin(instances: ReadonlyMap<GroupName, GroupInstance>, alignment: GroupMembershipSync): void {
     const { settings, booted, applied } = this.#deps;
-    const judged = lives.get(settings.judged);
+    const judged = instances.get(settings.judged);
     assert(judged, 'the judged group runs');
     const died = new Promise<void>((resolve) => {
       this.#die = resolve;
     });
     judged.machine.onApplied((results) => applied(this, results));
-    const life: NodeInstance = { ...judged, groups: lives, alignment, died };
+    const life: NodeInstance = { ...judged, groups: instances, alignment, died };
     this.#running = life;
     booted(this, life);
   }

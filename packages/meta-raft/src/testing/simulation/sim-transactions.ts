@@ -23,7 +23,7 @@ export class SimTransactions {
   readonly #deps: SimTransactionsDeps;
   readonly #takesPart: boolean;
   readonly #compacts: boolean;
-  #state: 'working' | 'stopped' = 'working';
+  #isStopped = false;
   #values = 0;
   #done = 0;
 
@@ -43,7 +43,7 @@ export class SimTransactions {
   }
 
   stop(): void {
-    this.#state = 'stopped';
+    this.#isStopped = true;
   }
 
   #later(): void {
@@ -52,7 +52,7 @@ export class SimTransactions {
   }
 
   #act(): void {
-    if (this.#state === 'stopped') return;
+    if (this.#isStopped) return;
     const { prng, nodes, violated } = this.#deps;
     const access = prng.pick(nodes).running?.access;
     const action = prng.next();

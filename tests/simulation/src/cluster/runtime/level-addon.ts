@@ -43,7 +43,7 @@ export function levelAddon(owner: SimProcess): object {
   ) =>
     inPool(options.sync ? 'sync' : CACHED_MS, () => {
       const { level, db } = open(database);
-      level.rows.space = disk.freeBytes > 0 ? 'enough' : 'full';
+      level.rows.isFull = disk.freeBytes <= 0;
       return work(db);
     });
   const writeBatch = ({ database, operations }: Batch, options: { sync?: boolean }) =>
