@@ -28,7 +28,7 @@ export class LogEndPoller {
   /** Set while there are listeners, because the backend may have no open connection between two polls. */
   #releaseProcess: (() => void) | undefined;
   #polling: Promise<void> = Promise.resolve();
-  #state: 'running' | 'stopped' = 'running';
+  #isStopped = false;
 
   constructor(engine: ExternalEngine, deps: EndPollerDeps) {
     this.#engine = engine;
@@ -41,7 +41,7 @@ export class LogEndPoller {
   listen(shard: ShardId, listener: EndListener): () => void {
     const stop = this.#listeners.listen(shard, listener);
     this.#schedule();
-    if (this.#state === 'running') this.#releaseProcess ??= keepProcessAlive(this.#clock);
+    if (!this.#isStopped) this.#releaseProcess ??= keepProcessAlive(this.#clock);
     return () => {
       stop();
       if (this.#listeners.shards.length > 0) return;
@@ -62,14 +62,14 @@ export class LogEndPoller {
   }
 
   async stop(): Promise<void> {
-    this.#state = 'stopped';
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#releaseProcess?.();
     await this.#polling;
   }
 
   #schedule(): void {
-    if (this.#timer || this.#state === 'stopped') return;
+    if (this.#timer || this.#isStopped) return;
     this.#timer = this.#clock.setTimer(this.#pollIntervalMs, () => {
       this.#polling = this.#poll().finally(() => {
         this.#timer = undefined;
@@ -83,7 +83,7 @@ export class LogEndPoller {
     this.#deleted.clear();
     try {
       const ends = await this.#engine.endsOf(shards);
-      if (this.#state === 'stopped') return;
+      if (this.#isStopped) return;
       for (const [i, shard] of shards.entries()) {
         const now = ends[i];
         if (this.#deleted.has(shard)) continue;

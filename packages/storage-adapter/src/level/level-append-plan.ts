@@ -81,7 +81,7 @@ class Planner {
   }
 
   append({ shard, records, producer, ifEnd }: Append): AppendResult {
-    if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
+    if (shard.isDeleted) throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
     const head = this.heads.get(shard) ?? shard.head;
     const firstOffset = head.end;
     if (producer) {

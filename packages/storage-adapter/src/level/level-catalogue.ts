@@ -53,7 +53,7 @@ export class LevelCatalogue {
       );
     }
     if (!version)
-      await this.#database.write([{ type: 'put', key: VERSION_KEY, value: encodeNumber(VERSION) }], 'durable');
+      await this.#database.write([{ type: 'put', key: VERSION_KEY, value: encodeNumber(VERSION) }], { sync: true });
     const next = await this.#database.get(NEXT_SHARD_KEY);
     this.#nextNumber = next ? decodeNumber(next) : 1;
     for (const [key, value] of await this.#database.entries(kindRange('S'), EVERYTHING)) {
@@ -71,7 +71,7 @@ export class LevelCatalogue {
     if (existing) {
       if (configChange(name, existing.config, config) === 'none') return;
       const value = encodeShard({ number: existing.number, config });
-      await this.#database.write([{ type: 'put', key: shardKey(name), value }], 'durable');
+      await this.#database.write([{ type: 'put', key: shardKey(name), value }], { sync: true });
       existing.config = config; // applied by the next retention pass
       return;
     }
@@ -84,7 +84,7 @@ export class LevelCatalogue {
         { type: 'put', key: shardKey(name), value: encodeShard({ number, config }) },
         { type: 'put', key: headKey(number), value: encodeHead(head) },
       ],
-      'durable',
+      { sync: true },
     );
     this.#add(name, { number, config }, head);
   }
@@ -94,15 +94,15 @@ export class LevelCatalogue {
    * marks the shard as deleted. The shard's data is removed afterwards, in steps (level-trimming.ts).
    */
   async delete(shard: LevelShard, offsetKeys: readonly Buffer[]): Promise<void> {
-    if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
+    if (shard.isDeleted) throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
     await this.#database.write(
       [
         ...[shardKey(shard.name), ...offsetKeys].map((key) => ({ type: 'del', key }) as const),
         { type: 'put', key: deletingKey(shard.number), value: NOTHING },
       ],
-      'durable',
+      { sync: true },
     );
-    shard.state = 'deleted';
+    shard.isDeleted = true;
     this.#shards.delete(shard.name);
     this.deleting.set(shard.number, shard.cleanFrom);
   }
@@ -111,7 +111,7 @@ export class LevelCatalogue {
   async finishDeletion(number: number): Promise<void> {
     await this.#database.write(
       [headKey(number), deletingKey(number)].map((key) => ({ type: 'del', key })),
-      'later',
+      { sync: false },
     );
     this.deleting.delete(number);
   }
@@ -124,7 +124,7 @@ export class LevelCatalogue {
       listeners: new Set(),
       cleanFrom: 0,
       peakBytes: head.payloadBytes,
-      state: 'live',
+      isDeleted: false,
     });
   }
 }

@@ -191,7 +191,7 @@ export class LevelCommitQueue {
     try {
       plan = await planAppends(this.#database, appends, this.#clock.wallTime());
       const operations = [...plan.operations, ...writes.flatMap((work) => work.operations)];
-      if (operations.length > 0) await this.#database.write(operations, 'durable');
+      if (operations.length > 0) await this.#database.write(operations, { sync: true });
     } catch (error) {
       const reason = await this.#recover(error);
       if (!plan || this.#outage || !isOnDisk(plan)) {

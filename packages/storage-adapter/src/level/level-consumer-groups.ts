@@ -65,7 +65,7 @@ export class LevelConsumerGroups {
         const keys = [generationKey(group), ...(await this.#database.keys(groupRange(group), -1))];
         await this.#database.write(
           keys.map((key) => ({ type: 'del', key })),
-          'durable',
+          { sync: true },
         );
       });
     } catch (error) {

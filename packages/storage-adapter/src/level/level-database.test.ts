@@ -28,7 +28,7 @@ it('creates a database again after a power loss in its first open, but never one
   };
   loseFirstManifest();
   const database = await open();
-  await database.write([PUT], 'durable');
+  await database.write([PUT], { sync: true });
   await database.close();
   loseFirstManifest();
   await expect(open()).rejects.toMatchObject({ code: 'FAILED' });
@@ -40,7 +40,7 @@ it('deletes the output of an interrupted compaction if it cannot open for lack o
   const keys = Array.from({ length: 30 }, (_, index) => Buffer.alloc(9000, index));
   let database = await open();
   for (const [index, key] of keys.entries()) {
-    await database.write([{ ...PUT, key }], 'later');
+    await database.write([{ ...PUT, key }], { sync: false });
     await (index % 7 === 6 ? database.compact({ gte: Buffer.of(0), lt: key }) : database.flush());
   }
   await database.close();
@@ -65,8 +65,8 @@ it.each([
   const database = await open();
   const flush = jest.spyOn(Object.getPrototypeOf(nodeDisk()), 'syncDirectory');
   Object.defineProperty(process, 'platform', { value });
-  await database.write([PUT], 'later');
-  await database.write([PUT], 'durable');
+  await database.write([PUT], { sync: false });
+  await database.write([PUT], { sync: true });
   await database.close();
   expect(flush).toHaveBeenCalledTimes(flushes);
 });
@@ -79,8 +79,8 @@ it.each([
     // LevelDB's next log accepts writes, but the kernel refuses to sync it.
     fs.symlinkSync('/dev/null', join(directory, '000004.log'));
     await database.flush();
-    await database.write([put], 'later');
-    await expect(database.write([put], 'durable')).rejects.toMatchObject({
+    await database.write([put], { sync: false });
+    await expect(database.write([put], { sync: true })).rejects.toMatchObject({
       message: expect.stringContaining('000004.log: Invalid argument'),
     });
     await database.close();
@@ -92,12 +92,12 @@ it.each([
     const database = await open();
     const overdueMs = systemClock.now() + 60_000; // the write must wait for a renewal
     const now = jest.spyOn(systemClock, 'now').mockReturnValue(overdueMs);
-    await database.write([put], 'durable');
+    await database.write([put], { sync: true });
     const lease = fs.readdirSync(directory, { withFileTypes: true }).find((entry) => entry.isDirectory());
     fs.rmSync(join(directory, String(lease?.name)), { recursive: true });
     now.mockReturnValue(systemClock.now() + 60_000);
     const late = { ...put, key: Buffer.from('late') };
-    await expect(database.write([late], 'durable')).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
+    await expect(database.write([late], { sync: true })).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
     expect((await database.getMany([put.key, late.key])).map((value) => value?.length)).toEqual([bytes, undefined]);
     await database.close();
   });

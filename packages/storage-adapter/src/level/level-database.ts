@@ -199,10 +199,10 @@ export class LevelDatabase {
   }
 
   /**
-   * Writes atomically. A `durable` write survives power loss once it resolves. After a rejection, call reopen() before
+   * Writes atomically. With `sync`, a write survives power loss once it resolves. After a rejection, call reopen() before
    * writing again.
    */
-  async write(operations: readonly LevelOperation[], durability: 'durable' | 'later'): Promise<void> {
+  async write(operations: readonly LevelOperation[], { sync }: { readonly sync: boolean }): Promise<void> {
     let bytes = 0;
     for (const one of operations) {
       bytes += ENTRY_BYTES + one.key.length + (one.type === 'put' ? one.value.length : 0);
@@ -212,10 +212,9 @@ export class LevelDatabase {
     }
     this.#writtenBytes += bytes;
     this.#lastBatchBytes = bytes;
-    await writeLevelBatch(this.#level, operations, durability === 'durable');
+    await writeLevelBatch(this.#level, operations, sync);
     // On macOS, LevelDB's fsync leaves the data in the drive's cache. Node uses F_FULLFSYNC, which flushes all of it.
-    if (durability === 'durable' && process.platform === 'darwin')
-      await nodeDisk().syncDirectory(this.#options.directory);
+    if (sync && process.platform === 'darwin') await nodeDisk().syncDirectory(this.#options.directory);
   }
 
   /** Closes and reopens the database. If that fails, a later call or read retries it. */

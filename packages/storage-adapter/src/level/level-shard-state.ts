@@ -18,7 +18,7 @@ export interface LevelShard {
   peakBytes: number;
   /** Set once the shard's user is known to reclaim records. */
   sizeDelay?: SizeRetentionDelay;
-  state: 'live' | 'deleted';
+  isDeleted: boolean;
 }
 
 /** Sets a shard's head. Call it after the head is written. */

@@ -59,7 +59,7 @@ export class LevelTrimming {
   readonly #producerExpiries = new WeakMap<LevelShard, ProducerExpiry>();
   /** Shards take long turns, because a compaction needs contiguous garbage. */
   readonly #turns = new SerialQueue();
-  #state: 'running' | 'stopped' = 'running';
+  #isStopped = false;
 
   constructor({ catalogue, database, queue, space, compaction, logger }: LevelTrimmingDeps) {
     this.#catalogue = catalogue;
@@ -72,14 +72,14 @@ export class LevelTrimming {
 
   /** Resolves when the current step is done. The remaining records are deleted after the next startup. */
   async stop(): Promise<void> {
-    this.#state = 'stopped';
+    this.#isStopped = true;
     await Promise.all([...this.#sweeps, this.#turns.settled()]);
   }
 
   /** Durably raises logStart. The records below it are deleted later. */
   async trimTo(shard: LevelShard, before: number): Promise<void> {
     await this.#queue.runExclusive(async () => {
-      if (before <= shard.head.logStart || shard.state === 'deleted') return;
+      if (before <= shard.head.logStart || shard.isDeleted) return;
       await this.#storeHead(shard, { ...shard.head, logStart: before }, []);
     });
   }
@@ -105,7 +105,7 @@ export class LevelTrimming {
 
   #sweep(shard: LevelShard): Promise<void> {
     return this.#inSteps(
-      () => shard.state === 'live' && shard.cleanFrom < shard.head.logStart,
+      () => !shard.isDeleted && shard.cleanFrom < shard.head.logStart,
       () => this.#sweepStep(shard),
     );
   }
@@ -120,7 +120,7 @@ export class LevelTrimming {
       const isRecords = range.gte[0] === recordKey(number, 0)[0];
       // With a head, each file of level 0 is part of mergeRecent().
       const operations = [headKey(number), ...keys].map((key): LevelOperation => ({ type: 'del', key }));
-      if (last !== undefined) await this.#database.write(operations, 'later');
+      if (last !== undefined) await this.#database.write(operations, { sync: false });
       if (last !== undefined && isRecords) deleting.set(number, offsetOfRecordKey(last) + 1);
       if (last === undefined || keys.length < STEP.limit) ranges.shift();
       else ranges[0] = { ...range, gte: keyAfter(last) };
@@ -134,7 +134,7 @@ export class LevelTrimming {
 
   /** Runs each step exclusively. Deletions take space, so they wait for compaction while that is short. */
   async #inSteps(hasMore: () => boolean, step: () => Promise<void>): Promise<void> {
-    const isActive = () => this.#state === 'running' && hasMore();
+    const isActive = () => !this.#isStopped && hasMore();
     while (isActive())
       await this.#turns.run(async () => {
         for (let steps = 1; steps <= STEPS_PER_COMPACTION && isActive(); steps++) {
@@ -155,7 +155,7 @@ export class LevelTrimming {
 
   async #reclaim(shard: LevelShard, request: ReclaimRequest): Promise<void> {
     const { bounds, examinedTo } = request;
-    const isActive = () => this.#state === 'running' && shard.state === 'live';
+    const isActive = () => !this.#isStopped && !shard.isDeleted;
     let next = shard.head.logStart;
     const step = async (): Promise<void> => {
       // Skip to the next requested range, so that a long queue of needed records is not read.
@@ -190,7 +190,7 @@ export class LevelTrimming {
     await this.#sweep(shard); // trimmed records count until they are deleted
     const { end, payloadBytes } = shard.head;
     let bytes = payloadBytes;
-    for (let next = offset; next < end && this.#state === 'running'; ) {
+    for (let next = offset; next < end && !this.#isStopped; ) {
       const entries = await this.#database.entries(recordRange(shard.number, next, end), STEP);
       next = end;
       for (const [key, value] of entries) {
@@ -207,14 +207,15 @@ export class LevelTrimming {
     const expiry = this.#producerExpiries.get(shard) ?? new ProducerExpiry();
     this.#producerExpiries.set(shard, expiry);
     const isExpired = expiry.advance(nowMs, shard.head.end);
-    for (let range = producerRange(shard.number); isExpired && this.#state === 'running' && shard.state === 'live'; ) {
+    for (let range = producerRange(shard.number); isExpired && !this.#isStopped && !shard.isDeleted; ) {
       const entries = await this.#database.entries(range, STEP);
       const last = entries.at(-1);
       if (last === undefined) return;
       const operations = entries
         .filter(([key, value]) => isExpired(producerOfKey(key), decodeProducer(value)))
         .map(([key]): LevelOperation => ({ type: 'del', key }));
-      if (operations.length > 0) await this.#queue.runExclusive(() => this.#database.write(operations, 'later'));
+      if (operations.length > 0)
+        await this.#queue.runExclusive(() => this.#database.write(operations, { sync: false }));
       range = { ...range, gte: keyAfter(last[0]) };
     }
   }
@@ -227,10 +228,10 @@ export class LevelTrimming {
     if (retentionMs !== undefined && isFarAhead(shard.head.lastTimestampMs, clock.wallTime()))
       await this.#queue.runExclusive(async () => {
         const times = advanceTimes(shard.head, Math.floor(clock.wallTime()));
-        if (shard.state === 'live') await this.#storeHead(shard, { ...shard.head, ...times }, []);
+        if (!shard.isDeleted) await this.#storeHead(shard, { ...shard.head, ...times }, []);
       });
     if (cleanup === 'delete' && (retentionMs !== undefined || retentionBytes !== undefined)) {
-      while (this.#state === 'running') {
+      while (!this.#isStopped) {
         await this.#sweep(shard);
         // Records below logStart still count in payloadBytes. Such records can remain after stop() or a concurrent
         // trim.
@@ -244,7 +245,7 @@ export class LevelTrimming {
     const beforeMs = timeAgo(clock, shard.config.tombstoneMs ?? TOMBSTONE_MS);
     let hasMore = cleanup === 'compact';
     await this.#inSteps(
-      () => hasMore && shard.state === 'live',
+      () => hasMore && !shard.isDeleted,
       async () => {
         hasMore = await this.#dropTombstones(shard, beforeMs);
       },
@@ -266,10 +267,10 @@ export class LevelTrimming {
       const tags = decodeNewest(entry).tags.map((tag) => tagKey(number, tag, offset));
       return [
         operation,
-        ...[key, recordKey(number, offset), ...tags].map((gone) => ({ type: 'del' as const, key: gone })),
+        ...[key, recordKey(number, offset), ...tags].map((deleted) => ({ type: 'del' as const, key: deleted })),
       ];
     });
-    await this.#database.write(operations, 'later'); // if a crash loses this, the next pass repeats it
+    await this.#database.write(operations, { sync: false }); // if a crash loses this, the next pass repeats it
     return entries.length >= STEP.limit;
   }
 
@@ -344,7 +345,7 @@ export class LevelTrimming {
 
   async #storeHead(shard: LevelShard, head: ShardHead, operations: LevelOperation[]): Promise<void> {
     const put: LevelOperation = { type: 'put', key: headKey(shard.number), value: encodeHead(head) };
-    await this.#database.write([...operations, put], operations.length === 0 ? 'durable' : 'later');
+    await this.#database.write([...operations, put], { sync: operations.length === 0 });
     moveHead(shard, head);
   }
 }

@@ -86,12 +86,12 @@ export function claimSuite(context: SuiteContext): void {
       await Promise.all(writing);
 
       async function takeOver(writer: ShardStorage, epoch: number): Promise<void> {
-        let state: 'claims' | 'claimed' = 'claims';
+        let hasClaimed = false;
         const claiming = writer.claim(epoch).finally(() => {
-          state = 'claimed';
+          hasClaimed = true;
         });
         // Advance the clock, because some drivers check for fencing only periodically.
-        while (state === 'claims') await context.clock.advanceAndSettle(50);
+        while (!hasClaimed) await context.clock.advanceAndSettle(50);
         await claiming;
       }
 

@@ -120,7 +120,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       const acknowledged: string[][] = storages.map(() => []);
       const rounds = Math.min(context.options.claimRounds ?? 12, 12);
       let epoch = 0;
-      let state: 'busy' | 'over' = 'busy';
+      let isDone = false;
       const steady = at(storages, 0);
       await steady.claim({ writer: 'steady', epoch: ++epoch });
       const steadyWriting = write(0, 'steady');
@@ -143,12 +143,12 @@ export function manyWritersSuite(context: SuiteContext): void {
           seen.filter((text) => text.startsWith(`${round}/`)).length,
         );
       }
-      state = 'over';
+      isDone = true;
       await steadyWriting;
       expect(at(acknowledged, 0).length).toBeGreaterThan(0);
 
       async function write(place: number, name: string): Promise<void> {
-        for (let i = 0; state === 'busy' && i < 100_000; i++) {
+        for (let i = 0; !isDone && i < 100_000; i++) {
           const text = `${name}/${i}`;
           const code = await codeOf(at(storages, place).append(shard, [record(text)]));
           if (code === 'CLAIM_FENCED' && name !== 'steady') return;
