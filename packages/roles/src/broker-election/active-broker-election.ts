@@ -45,7 +45,7 @@ const TRANSIENT_CODES: readonly string[] = ['LEASE_NOT_FOUND', 'FENCED'] satisfi
 /** The startup deadline does not apply to a standby, because its other roles keep running while it waits. */
 export const STANDBY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
 
-export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'disk'>;
+export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'hasLocalMessages'>;
 
 export interface BrokerClaimDeps extends AttemptDeps {
   readonly log: Logger;
@@ -76,12 +76,13 @@ export class BrokerClaim implements AsyncDisposable {
   /** Stands by until this node may run a broker. Errors: BROKER_TAKEN when the signal aborts. */
   static async take(options: BrokerClaimOptions, deps: BrokerClaimDeps, signal: AbortSignal): Promise<BrokerClaim> {
     const { meta, sessions, join, probe, clock, onDead } = deps;
-    const { disk, ...own } = options;
+    const { hasLocalMessages, ...own } = options;
     const holder: Holder = join ? { ...own, forAll: true } : own;
     const monitor = new ActiveBrokerMonitor(probe, clock);
     let claim: BrokerClaim | undefined;
     try {
-      const attempt = () => attemptClaim({ holder, disk }, { meta, sessions, clock, onDead, monitor, signal });
+      const attempt = () =>
+        attemptClaim({ holder, hasLocalMessages }, { meta, sessions, clock, onDead, monitor, signal });
       const grant = await standBy(attempt, deps, { retryMs: RETRY_MS, signal }).finally(() => monitor.close());
       claim = new BrokerClaim(holder, grant, deps);
       if (join) await standBy(() => join.check(signal), deps, { retryMs: PEER_RETRY_MS, signal });

@@ -37,8 +37,8 @@ const SHARED_RENEW_MS = 1_500;
 /** A node that wants the claim. `holder` is the record that it would write. */
 export interface Candidate {
   readonly holder: Holder;
-  /** `own`: some messages are stored where only this node can read them. */
-  readonly disk: 'own' | 'shared';
+  /** Whether some messages are stored where only this node can read them. */
+  readonly hasLocalMessages: boolean;
 }
 
 export interface AttemptDeps {
@@ -87,7 +87,7 @@ export async function attemptClaim(
   deps: AttemptDeps & { readonly monitor: ActiveBrokerMonitor; readonly signal: AbortSignal },
 ): Promise<Grant | StandbyReason> {
   const { meta, sessions, clock, monitor, signal } = deps;
-  const { holder, disk } = candidate;
+  const { holder, hasLocalMessages } = candidate;
   const entries = await Promise.all(READ_KEYS.map((key) => meta.get(key, { signal })));
   const [held, lastEpoch, diskOwner] = entries;
   const current = decodeClaim(held);
@@ -129,7 +129,7 @@ export async function attemptClaim(
     const then = [
       { put: { key: CLAIM_KEYS.claim, value, lease } },
       { put: { key: CLAIM_KEYS.epoch, value: Buffer.from(String(epoch)) } },
-      disk === 'own' ? { put: { key: CLAIM_KEYS.disk, value } } : { delete: { key: CLAIM_KEYS.disk } },
+      hasLocalMessages ? { put: { key: CLAIM_KEYS.disk, value } } : { delete: { key: CLAIM_KEYS.disk } },
     ];
     if (!(await meta.transact({ when, then }, { signal })).succeeded) return undefined;
     await raiseFence(sessions, { key: CLAIM_KEYS.epoch, epoch }, { signal });

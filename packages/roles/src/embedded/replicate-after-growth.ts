@@ -18,23 +18,24 @@ export async function replicateAfterGrowth(
   meta: MetaClient,
 ): Promise<void> {
   const { replication_factor: replicationFactor } = config.journal;
-  const attempt = async (): Promise<'done' | 'waiting'> => {
+  /** Resolves with whether nothing is left to do. */
+  const attempt = async (): Promise<boolean> => {
     const { sets, disks, targetFactor: policyFactor } = await readReplicaLayout(meta);
     // `isMovable` is false for an unreplicated shard, whose only copy cannot move to another node.
     const hasUnreplicated = sets.some((set) => !set.isMovable && set.replicas[0]?.node === config.node_id);
     // If the cluster's replication policy already has a factor, there is nothing left to set.
-    if (policyFactor !== undefined || !hasUnreplicated) return 'done';
+    if (policyFactor !== undefined || !hasUnreplicated) return true;
     const live = new Set(disks.filter(({ standing }) => standing === 'live').map(({ replica }) => replica.node));
-    if (live.size < replicationFactor) return 'waiting';
+    if (live.size < replicationFactor) return false;
     await updateReplicationPolicy(meta, (policy) =>
       policy.replicationFactor ? undefined : { ...policy, replicationFactor },
     );
     log.info({ replicationFactor }, 'the cluster has grown: replicating the stored messages');
-    return 'done';
+    return true;
   };
   while (replicationFactor > 1 && !context.stopSignal.aborted && !recoveryRequested.aborted) {
-    const outcome = await attempt().catch((err: unknown) => log.debug({ err }, 'the replicas could not be checked'));
-    if (outcome === 'done') return;
+    const isDone = await attempt().catch((err: unknown) => log.debug({ err }, 'the replicas could not be checked'));
+    if (isDone === true) return;
     await pause(clock, CHECK_INTERVAL_MS, context.stopSignal);
   }
 }

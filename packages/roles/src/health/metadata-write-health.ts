@@ -66,8 +66,8 @@ export class MetadataWriteHealth {
    * Never rejects. `probe` says when to send a test write, which costs an fsync of the Raft log. Metadata that runs in
    * this process reports its own disk state, so it needs one only after a failure.
    */
-  async check(probe: 'always' | 'after a failure'): Promise<CheckResult> {
-    if (probe === 'always' || this.#monitor.failure !== undefined) await this.#probeIfDue();
+  async check({ alwaysProbes }: { readonly alwaysProbes: boolean }): Promise<CheckResult> {
+    if (alwaysProbes || this.#monitor.failure !== undefined) await this.#probeIfDue();
     const { failure } = this.#monitor;
     if (failure === undefined) return { ok: true };
     const { name, advice } = BACKENDS[this.#backend];

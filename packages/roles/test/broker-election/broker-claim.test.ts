@@ -16,7 +16,7 @@ import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
-import { BrokerClaim, type BrokerClaimOptions } from '../../src/broker-election/active-broker-election.js';
+import { BrokerClaim } from '../../src/broker-election/active-broker-election.js';
 import { ActiveBrokerMonitor } from '../../src/broker-election/active-broker-monitor.js';
 import { attemptClaim, CLAIM_TTL_MS } from '../../src/broker-election/election-attempt.js';
 import { closeWhenLost, startClaimedBroker } from '../../src/start/broker/fenced-broker-start.js';
@@ -50,7 +50,7 @@ class Cluster {
   /** Creates a node that competes for the broker role. A node that will be paused has its own clock. */
   async node(
     node: number,
-    { clock = this.clock, disk = 'shared' }: { clock?: ManualClock; disk?: BrokerClaimOptions['disk'] } = {},
+    { clock = this.clock, hasLocalMessages = false }: { clock?: ManualClock; hasLocalMessages?: boolean } = {},
   ): Promise<TestNode> {
     const meta = this.meta.connect();
     const dataDirectoryId = `disk-${node}`;
@@ -63,7 +63,7 @@ class Cluster {
     const probe = async ({ process }: { process: string }) => this.#nodes.get(process)?.state ?? 'gone';
     const at = { grpc: `node-${node}:1228`, process: dataDirectoryId };
     const claiming = BrokerClaim.take(
-      { node, dataDirectoryId, disk, at },
+      { node, dataDirectoryId, hasLocalMessages, at },
       { meta, sessions: this.sessions === this.meta ? meta : this.sessions, clock, log, probe },
       stop.signal,
     );
@@ -273,7 +273,7 @@ describe('the claim', () => {
 
   it('is left to the node whose disk has the messages', async () => {
     const cluster = new Cluster();
-    const first = await cluster.node(1, { disk: 'own' });
+    const first = await cluster.node(1, { hasLocalMessages: true });
     await (await first.claiming)[Symbol.asyncDispose]();
     await first.registration.close();
     const second = await cluster.node(2);
@@ -281,7 +281,7 @@ describe('the claim', () => {
     expect(second.said).toEqual([
       expect.stringMatching(/^the messages of this cluster are on the disk of node 1, .* mqtt\/broker-disk/),
     ]);
-    await (await cluster.node(1, { disk: 'shared' })).claiming; // they are stored elsewhere from now on
+    await (await cluster.node(1, { hasLocalMessages: false })).claiming; // they are stored elsewhere from now on
     expect(await cluster.meta.get('mqtt/broker-disk')).toBeUndefined();
   });
 });
@@ -353,7 +353,7 @@ describe('a takeover', () => {
     await cluster.clock.advanceAndSettle(LONG_MS);
     const { meta, clock } = cluster;
     const grant = await attemptClaim(
-      { holder: { node: 2, dataDirectoryId: 'disk-2', forAll: true }, disk: 'shared' },
+      { holder: { node: 2, dataDirectoryId: 'disk-2', forAll: true }, hasLocalMessages: false },
       {
         meta,
         sessions: meta,

@@ -68,7 +68,7 @@ class Cluster {
   }
 
   #of(nodeId: number) {
-    const options = { node: nodeId, dataDirectoryId: `disk-${nodeId}`, disk: 'shared' } as const;
+    const options = { node: nodeId, dataDirectoryId: `disk-${nodeId}`, hasLocalMessages: false } as const;
     const say = (...line: readonly unknown[]) => this.#say(`[${nodeId}] ${line.at(-1)}`);
     const log = { ...nullLogger, info: say, warn: say, error: say };
     const probe = async () => 'answers' as const;
@@ -268,7 +268,7 @@ describe('a shared claim', () => {
         { meta: connection, address: `node-${node}:1229`, port: portWith(async () => 'refused') },
       );
       const deps = { meta: connection, sessions: meta, clock: manual, log: nullLogger, join };
-      const options = { node, dataDirectoryId: `disk-${node}`, disk: 'shared' } as const;
+      const options = { node, dataDirectoryId: `disk-${node}`, hasLocalMessages: false } as const;
       const claim = await BrokerClaim.take(
         options,
         { ...deps, probe: async () => 'gone' },

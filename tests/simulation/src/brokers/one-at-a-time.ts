@@ -37,7 +37,7 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
   const { node, process, clock, prng, logger, storage, meta } = life;
   const never = new AbortController().signal;
   const claim = await BrokerClaim.take(
-    { node, dataDirectoryId: `disk-${node}`, at: { grpc: `machine-${node}`, process }, disk: 'shared' },
+    { node, dataDirectoryId: `disk-${node}`, at: { grpc: `machine-${node}`, process }, hasLocalMessages: false },
     { meta, sessions: meta, clock, log: logger, probe: (holder) => life.ask(holder.process) },
     never,
   );

@@ -36,7 +36,7 @@ export async function claimBroker(
     node: config.node_id,
     dataDirectoryId: directory.id,
     at: grpc === undefined ? undefined : { grpc, process: processId },
-    disk: config.storage.type === 'level' || otherStorages(config).has('level') ? 'own' : 'shared',
+    hasLocalMessages: config.storage.type === 'level' || otherStorages(config).has('level'),
   } as const;
   const liveness = new PeerLiveness({ credentials: tls?.client, clock });
   try {

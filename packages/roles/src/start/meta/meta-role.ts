@@ -182,7 +182,7 @@ async function metadataHealth({ roles }: Node, meta: MetaService, writes: Metada
   }
   if (!meta.isReady()) return { ok: false, reason: meta.noLeaderReason() ?? NO_QUORUM };
   const warnings = meta.warnings();
-  if (warnings.length === 0) return await writes.check('after a failure');
+  if (warnings.length === 0) return await writes.check({ alwaysProbes: false });
   const detail = `${warnings.join(' ')} Free disk space there`;
   return meta.isWritable() ? { ok: true, detail } : { ok: true, degraded: true, detail };
 }
@@ -253,7 +253,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   const writes = new MetadataWriteHealth(config.meta.backend, client, clock);
   for (const [group, other] of others) others.set(group, writes.monitored(other));
   const check = async () => {
-    const [read, written] = await Promise.all([probeMetadata(node, client), writes.check('always')]);
+    const [read, written] = await Promise.all([probeMetadata(node, client), writes.check({ alwaysProbes: true })]);
     return read.ok ? written : read;
   };
   node.health.bind('metadata', cachedProbe(check, clock));
