@@ -35,19 +35,19 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<ExitCode>
     print('clients are already balanced');
     return EXIT_CODES.ok;
   }
-  let outcome: 'even' | 'uneven' = 'uneven';
-  for (let round = 0; round < brokers.length && outcome === 'uneven'; round++) {
+  let isBalanced = false;
+  for (let round = 0; round < brokers.length && !isBalanced; round++) {
     await send(above);
     for (const [node, count] of above)
       print(`node ${node} moves ${count} client${count === 1 ? '' : 's'} to its peers`);
     const sent = above;
     brokers = await awaitReconnects(deps, { clients: clientsOf(brokers), sent: countOf(sent) });
     above = aboveAverage(brokers);
-    if (above.size === 0) outcome = 'even';
+    if (above.size === 0) isBalanced = true;
     else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all clients returned
   }
   print(`clients now: ${brokers.map(({ node, clients }) => `node ${node} ${clients}`).join(', ')}`);
-  if (outcome === 'even') return EXIT_CODES.ok;
+  if (isBalanced) return EXIT_CODES.ok;
   print('clients choose their node when they reconnect. Check that they have the addresses of all nodes');
   return EXIT_CODES.runtime;
 }

@@ -96,7 +96,7 @@ export class LoginSessions {
   readonly #users: AccessStore;
   readonly #stopping: AbortSignal;
   /** The last known state of cookies, so that a lagging replica cannot revive one. */
-  readonly #known = new LRUCache<string, 'valid' | 'ended'>({ max: KNOWN_COOKIES_MAX });
+  readonly #known = new LRUCache<string, { readonly isValid: boolean }>({ max: KNOWN_COOKIES_MAX });
   readonly #pendingLogouts = new Set<string>();
   #quorumMissedMs = Number.NEGATIVE_INFINITY;
   #key: Promise<Buffer> | undefined;
@@ -162,7 +162,7 @@ export class LoginSessions {
     const nonce = randomBytes(9).toString('base64url'); // a logout must end no other login
     const signed = { ...identity, passwordId, nonce, untilMs: this.#clock.wallTime() + COOKIE_MS };
     const text = Buffer.from(JSON.stringify(signed)).toString('base64url');
-    this.#known.set(logoutKeyOf(text), 'valid');
+    this.#known.set(logoutKeyOf(text), { isValid: true });
     return { value: `${text}.${await this.#signatureOf(text)}`, seconds: COOKIE_MS / 1000 };
   }
 
@@ -172,7 +172,7 @@ export class LoginSessions {
     if (cookie === undefined || this.#pendingLogouts.has(cookie.logoutKey)) return undefined;
     const confirm = async (options?: RangeOptions) => {
       const identity = await this.#identityOf(cookie, options);
-      this.#known.set(cookie.logoutKey, identity === undefined ? 'ended' : 'valid');
+      this.#known.set(cookie.logoutKey, { isValid: identity !== undefined });
       return identity;
     };
     const expectsQuorum = this.#clock.now() - this.#quorumMissedMs >= WITHOUT_QUORUM.forMs;
@@ -183,10 +183,10 @@ export class LoginSessions {
     }
     const { name, role, issuer, logoutKey } = cookie;
     const known = this.#known.get(logoutKey);
-    if (known === 'ended') return undefined;
+    if (known?.isValid === false) return undefined;
     const identity = await this.#fromReplica((options) => this.#identityOf(cookie, options)).catch(() => {
       // A login by code depends on no user, so it can show an outage of the whole metadata service.
-      if (role !== undefined && known === 'valid') return { name, issuer };
+      if (role !== undefined && known?.isValid) return { name, issuer };
       throw unavailable('The login cannot be checked, because the metadata is unavailable.');
     });
     return identity && { ...identity, role: role ?? 'view', isUnconfirmed: true, confirm };
@@ -210,7 +210,7 @@ export class LoginSessions {
         lease ??= (await this.#meta.grantLease(Math.ceil(leftMs) + LOGOUT_MARGIN_MS, options)).id;
         await this.#meta.put(key, Buffer.from('{}'), { ...options, lease });
       });
-    this.#known.set(key, 'ended');
+    this.#known.set(key, { isValid: false });
     try {
       await store();
       return 'ended';
