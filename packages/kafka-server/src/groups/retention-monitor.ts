@@ -46,7 +46,8 @@ export class RetentionMonitor {
         const topic = topics.withId(stored.id);
         if (topic === undefined) continue;
         const isOwn = (lag: TopicLag): boolean => lag.topic.id === topic.id;
-        const bounds = lags?.find(isOwn)?.bounds ?? (await topics.bounds(topic, 'recent').catch(() => undefined));
+        const bounds =
+          lags?.find(isOwn)?.bounds ?? (await topics.bounds(topic, { mayBeCached: true }).catch(() => undefined));
         if (bounds === undefined) continue;
         const from = firstUnread(stored, previous.find(isOwn), jumpedTo(topic, bounds, this.#deps));
         if (from < bounds.start && !(await this.#report(id, topic, from, bounds))) return false;

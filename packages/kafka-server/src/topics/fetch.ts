@@ -124,14 +124,14 @@ class PendingFetch {
   async #waitForChange(timeoutMs: number): Promise<void> {
     const { streams, budget, clock } = this.#deps;
     if (!budget.blocksFetches && this.#known.some(({ topic, end }) => streams.endOf(topic) > end)) return;
-    const over = new AbortController();
-    const { signal } = over;
+    const wait = new AbortController();
+    const { signal } = wait;
     setMaxListeners(0, signal); // one for each topic
     const changes = budget.blocksFetches
       ? [budget.waitForRoom(signal)]
       : this.#known.map(({ topic }) => streams.waitForGrowth(topic, signal));
     const { signal: closed } = this.#context.reader;
-    const end = (): void => over.abort('the wait is over'); // a reason saves the creation of an exception
+    const end = (): void => wait.abort('the wait is over'); // a reason saves the creation of an exception
     closed.addEventListener('abort', end);
     await Promise.race([pause(clock, timeoutMs, signal), ...changes]).catch(() => {});
     closed.removeEventListener('abort', end);
@@ -158,7 +158,7 @@ class PendingFetch {
     try {
       // This broker may lag behind the writer, and a client that is told "out of range" resets its position.
       const isAhead = cursors.some(({ position }) => position > streams.endOf(topic));
-      const bounds = await topics.bounds(topic, isAhead ? 'current' : 'recent');
+      const bounds = await topics.bounds(topic, { mayBeCached: !isAhead });
       const { start } = bounds;
       // A position from before a restart or restore continues at the start. A reset could skip the new records.
       const resumedAt = jumpedTo(topic, bounds, this.#deps);

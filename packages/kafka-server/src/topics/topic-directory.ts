@@ -70,9 +70,9 @@ export class TopicDirectory {
   }
 
   /** Returns the bounds as the stream's writer confirms them, or recently did. Errors: StorageError. */
-  bounds(topic: Topic, age: 'current' | 'recent' = 'current'): Promise<StreamBounds> {
+  bounds(topic: Topic, { mayBeCached = false } = {}): Promise<StreamBounds> {
     const atMs = this.#deps.clock.now();
-    const cached = age === 'recent' ? this.#bounds.get(topic.id) : undefined;
+    const cached = mayBeCached ? this.#bounds.get(topic.id) : undefined;
     if (cached !== undefined && atMs - cached.atMs < BOUNDS_CACHE_MS) return cached.bounds;
     const bounds = this.#deps.streams.bounds(topic);
     this.#bounds.set(topic.id, { atMs, bounds });

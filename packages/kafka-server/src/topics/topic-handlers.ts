@@ -50,7 +50,9 @@ async function describeTopics(
   { topics, nodes }: TopicDeps,
 ): Promise<ResponseInput<typeof api.Metadata>['topics']> {
   // Finds out which former streams have become empty, so that they are not listed.
-  await Promise.allSettled(topics.list().map((one) => one.state === 'former' && topics.bounds(one, 'recent')));
+  await Promise.allSettled(
+    topics.list().map((one) => one.state === 'former' && topics.bounds(one, { mayBeCached: true })),
+  );
   const known = topics.by('name');
   const named = version === 0 && request.topics?.length === 0 ? null : request.topics;
   const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : undefined;
