@@ -59,7 +59,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
   const { level, format } = options.log;
   const isPretty = format === 'pretty' || (format === 'auto' && destination.isTerminal);
   const stream = isPretty
-    ? prettyStream(destination, options.noColor === true || !destination.isTerminal ? 'plain' : 'coloured')
+    ? prettyStream(destination, { colorize: options.noColor !== true && Boolean(destination.isTerminal) })
     : { write: (line: string) => destination.write(withVisibleMarks(line)) };
   /** The component loggers (about a dozen), tracked so that setLevel() also applies to them. */
   const children: pino.Logger[] = [];
@@ -108,9 +108,9 @@ export function createLogger(options: LoggerOptions): NodeLogger {
   return Object.assign(logger, added) as unknown as NodeLogger;
 }
 
-function prettyStream(destination: LogDestination, colours: 'coloured' | 'plain'): DestinationStream {
+function prettyStream(destination: LogDestination, { colorize }: { readonly colorize: boolean }): DestinationStream {
   const format = pretty.prettyFactory({
-    colorize: colours === 'coloured',
+    colorize,
     // A terminal shows a single node, and step messages already include their name and duration.
     ignore: 'pid,hostname,node,step,stepName,tookMs',
     translateTime: 'SYS:HH:MM:ss.l',

@@ -129,13 +129,13 @@ function wrapRegistry(registry: Registry, onRegistered: (name: string) => void):
     },
     part: () => {
       const names: string[] = [];
-      let state: 'open' | 'ended' = 'open';
+      let hasEnded = false;
       const end = () => {
-        state = 'ended';
+        hasEnded = true;
         for (const one of names.splice(0)) registry.removeSingleMetric(one);
       };
       const onRegistered = (name: string) => {
-        if (state === 'open') names.push(name);
+        if (!hasEnded) names.push(name);
         else registry.removeSingleMetric(name); // an abandoned startup may still register metrics
       };
       return { ...wrapRegistry(registry, onRegistered), end };

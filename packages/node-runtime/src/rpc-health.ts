@@ -116,7 +116,7 @@ class Watcher {
   readonly #clock: Clock;
   #timer: Timer | undefined;
   #lastSent: ServingStatus | undefined;
-  #phase: 'watching' | 'stopped' = 'watching';
+  #isStopped = false;
 
   constructor(
     call: ServerWritableStream<HealthCheckRequest, HealthCheckResponse>,
@@ -130,7 +130,7 @@ class Watcher {
   /** Sends the state if it has changed, and schedules the next poll. */
   poll(): void {
     void this.#state().then((state) => {
-      if (this.#phase === 'stopped') return;
+      if (this.#isStopped) return;
       if (state !== this.#lastSent) this.#call.write({ status: state });
       this.#lastSent = state;
       this.#timer = this.#clock.setTimer(WATCH_EVERY_MS, () => this.poll());
@@ -138,7 +138,7 @@ class Watcher {
   }
 
   stop(): void {
-    this.#phase = 'stopped';
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 

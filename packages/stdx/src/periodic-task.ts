@@ -8,7 +8,7 @@ export class PeriodicTask {
   readonly #work: () => Promise<void>;
   #timer: Timer | undefined;
   readonly #runs = new SerialQueue();
-  #state: 'running' | 'stopped' = 'running';
+  #isStopped = false;
 
   /** `work` must not reject, and should return early once `isStopped` is true. */
   constructor(
@@ -21,7 +21,7 @@ export class PeriodicTask {
   }
 
   get isStopped(): boolean {
-    return this.#state === 'stopped';
+    return this.#isStopped;
   }
 
   start(): void {
@@ -36,7 +36,7 @@ export class PeriodicTask {
 
   /** Stops scheduling rounds and waits for the current one. */
   async stop(): Promise<void> {
-    this.#state = 'stopped';
+    this.#isStopped = true;
     this.#timer?.cancel();
     await this.#runs.settled();
   }
