@@ -70,15 +70,15 @@ export class InterruptibleWait {
 
   every(ms: number, callback: () => void): Timer {
     let timer = this.#clock.setTimer(ms, again);
-    let state: 'ticking' | 'cancelled' = 'ticking';
+    let isCancelled = false;
     const clock = this.#clock;
     function again(): void {
       callback();
-      if (state === 'ticking') timer = clock.setTimer(ms, again);
+      if (!isCancelled) timer = clock.setTimer(ms, again);
     }
     return {
       cancel: () => {
-        state = 'cancelled';
+        isCancelled = true;
         timer.cancel();
       },
     };

@@ -40,7 +40,7 @@ export interface ConnectionReceiver {
   /** Called for each message. The payload is [reader.at, reader.end) of reader.buffer, valid only during the call. */
   onMessage(reader: PacketReader): void;
   /** Called when the broker has acknowledged (PUBACK or PUBCOMP) or rejected a PUBLISH. */
-  onAcked(packetId: number, outcome: 'accepted' | 'refused'): void;
+  onAcked(packetId: number, outcome: { readonly isRefused: boolean }): void;
   /** Called after all packets of a chunk have been handled. */
   onChunkEnd(): void;
   onDrain(): void;
@@ -240,11 +240,11 @@ export class MqttConnection implements ClientPacketHandler {
   }
 
   onPuback(packetId: number, reasonCode: ReasonCode): void {
-    this.#receiver.onAcked(packetId, isFailure(reasonCode) ? 'refused' : 'accepted');
+    this.#receiver.onAcked(packetId, { isRefused: isFailure(reasonCode) });
   }
 
   onPubrec(packetId: number, reasonCode: ReasonCode): void {
-    if (isFailure(reasonCode)) this.#receiver.onAcked(packetId, 'refused');
+    if (isFailure(reasonCode)) this.#receiver.onAcked(packetId, { isRefused: true });
     else this.#ack(PacketType.pubrel, packetId);
   }
 
@@ -253,7 +253,7 @@ export class MqttConnection implements ClientPacketHandler {
   }
 
   onPubcomp(packetId: number, reasonCode: ReasonCode): void {
-    this.#receiver.onAcked(packetId, isFailure(reasonCode) ? 'refused' : 'accepted');
+    this.#receiver.onAcked(packetId, { isRefused: isFailure(reasonCode) });
   }
 
   onDisconnect({ reasonCode }: DisconnectPacket): void {

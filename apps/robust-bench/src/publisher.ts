@@ -46,7 +46,7 @@ export class Publisher implements ConnectionReceiver {
   #allowed: number;
   /** The send time for each packet id; NaN if the id is not in flight. */
   readonly #sentAtMs: Float64Array;
-  #stream: 'free' | 'holding' = 'free';
+  #isBatchBuffered = false;
   readonly connection: MqttConnection;
   readonly clientId: string;
   sequence = 0;
@@ -91,7 +91,7 @@ export class Publisher implements ConnectionReceiver {
   }
 
   get blocked(): boolean {
-    return this.#stream === 'holding' || !this.connection.ready || this.#isWindowFull();
+    return this.#isBatchBuffered || !this.connection.ready || this.#isWindowFull();
   }
 
   /** Sends the messages that are due, in one write. */
@@ -114,7 +114,7 @@ export class Publisher implements ConnectionReceiver {
     }
     if (count === 0) return 'not due';
     this.#counters.sent += count;
-    if (this.connection.write(batch.subarray(0, count * this.#frameBytes)) === 'buffered') this.#stream = 'holding';
+    if (this.connection.write(batch.subarray(0, count * this.#frameBytes)) === 'buffered') this.#isBatchBuffered = true;
     return this.blocked ? 'blocked' : spacingMs > 0 ? 'not due' : 'more';
   }
 
@@ -130,7 +130,7 @@ export class Publisher implements ConnectionReceiver {
     this.#owner.onReady();
   }
 
-  onAcked(packetId: number, outcome: 'accepted' | 'refused'): void {
+  onAcked(packetId: number, outcome: { readonly isRefused: boolean }): void {
     const sentAt = this.#sentAtMs[packetId] ?? Number.NaN;
     if (Number.isNaN(sentAt)) {
       this.#counters.errors++;
@@ -138,7 +138,7 @@ export class Publisher implements ConnectionReceiver {
     }
     this.#sentAtMs[packetId] = Number.NaN;
     this.#freeIds[this.#freeCount++] = packetId;
-    if (outcome === 'refused') {
+    if (outcome.isRefused) {
       this.#counters.refused++;
       this.delivered += this.#deliveries; // no subscriber will receive it
       return;
@@ -156,7 +156,7 @@ export class Publisher implements ConnectionReceiver {
   }
 
   onDrain(): void {
-    this.#stream = 'free';
+    this.#isBatchBuffered = false;
     this.#owner.onCapacity();
   }
 
