@@ -129,8 +129,8 @@ interface RecoveryPlan {
 async function hasMajority(config: Config): Promise<boolean> {
   const { peers } = config.meta;
   const others = [...peers].filter(([node]) => node !== config.node_id);
-  const there = await reachableNodes(new Map(others.map(([node, address]) => [node, formatAddress(address)])));
-  if (peers.size > 1 && there.size + 1 <= peers.size / 2) return false;
+  const reachable = await reachableNodes(new Map(others.map(([node, address]) => [node, formatAddress(address)])));
+  if (peers.size > 1 && reachable.size + 1 <= peers.size / 2) return false;
   const limit = limitedSignal({ afterMs: RESPONSE_MS_MAX, clock: systemClock });
   return await withMetadata(config, (meta) => meta.get('nodes/', { signal: limit.signal }))
     .then(
@@ -215,10 +215,20 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
   );
   const answering = await reachableNodes(addresses);
   const silent = others.filter((node) => !answering.has(node));
-  const goneOn = plan ? await alreadyRecoveredNodes(config, plan, onlyOf(addresses, [...answering])) : [];
+  const alreadyRecovered = plan ? await alreadyRecoveredNodes(config, plan, onlyOf(addresses, [...answering])) : [];
   const wiped = plan ? await wipedNodes(config, onlyOf(addresses, [...answering])) : [];
   const runs = (await directoryHolder(config.data_path)) !== undefined || (await isHeldElsewhere(config.data_path));
-  return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, wiped, last: plan?.last };
+  return {
+    self,
+    runs,
+    voters,
+    answering: [...answering],
+    silent,
+    addresses,
+    alreadyRecovered,
+    wiped,
+    last: plan?.last,
+  };
 }
 
 /** Prompts for confirmation. Returns the exit code of the command if the plan is not confirmed. */
@@ -363,8 +373,8 @@ async function alreadyRecoveredNodes(
   const tls = await loadClusterTls(config);
   const members = [...addresses].filter(([node]) => lost.includes(node)); // other nodes may have no metadata
   const request = members.map(async ([node, address]) => {
-    const there = { address, secret: config.grpc.secret, credentials: tls?.client };
-    const id = await fetchClusterId(there, { clock: systemClock });
+    const peer = { address, secret: config.grpc.secret, credentials: tls?.client };
+    const id = await fetchClusterId(peer, { clock: systemClock });
     return id === undefined || id === clusterId ? [] : [node];
   });
   return (await Promise.all(request)).flat();

@@ -6,7 +6,7 @@ const survey = (answering: readonly number[], silent: readonly number[]): Survey
   runs: true,
   answering,
   silent,
-  goneOn: [],
+  alreadyRecovered: [],
   last: { index: 9, term: 2 },
   voters: [1, ...answering, ...silent],
   addresses: new Map([[2, 'host:1228']]),
@@ -24,7 +24,7 @@ it('declares no node lost while there is a quorum, and never a responsive or unn
 });
 
 it('declares no node lost if another survivor has already recovered', () => {
-  const second = { ...survey([2], [3, 4, 5]), goneOn: [2] };
+  const second = { ...survey([2], [3, 4, 5]), alreadyRecovered: [2] };
   expect(() => findLostNodes(second, [3, 4, 5])).toThrow('node 2 at host:1228 has already recovered without this node');
 });
 

@@ -15,7 +15,7 @@ export interface Survey {
   readonly silent: readonly number[];
   readonly addresses: ReadonlyMap<number, string>;
   /** Responding nodes that have already recovered into separate clusters. */
-  readonly goneOn: readonly number[];
+  readonly alreadyRecovered: readonly number[];
   /** The nodes at whose addresses a node with an empty data directory waits to replace them. */
   readonly wiped?: readonly number[];
   /** The end of the local Raft log; undefined if no metadata member is lost. */
@@ -35,26 +35,26 @@ export function nothingToRecover({ self, runs, answering }: Survey): string {
  * already recovered, or `wanted` names different nodes.
  */
 export function findLostNodes(
-  { self, runs, voters, answering, silent, addresses, goneOn, wiped = [] }: Survey,
+  { self, runs, voters, answering, silent, addresses, alreadyRecovered, wiped = [] }: Survey,
   wanted: readonly number[] | undefined,
 ): readonly number[] {
-  const [first] = goneOn;
+  const [first] = alreadyRecovered;
   if (first !== undefined)
     throw new RuntimeError(
       'USAGE',
       `node ${first} at ${addresses.get(first)} has already recovered without this node, so this would create a second cluster. Nothing was changed: start this node without the meta role to add its messages to that cluster (see docs/recovery.md)`,
     );
-  const there = voters.filter((node) => node === self || answering.includes(node));
-  if (wiped.length > 0 && there.filter((node) => !wiped.includes(node)).length <= voters.length / 2)
+  const reachableVoters = voters.filter((node) => node === self || answering.includes(node));
+  if (wiped.length > 0 && reachableVoters.filter((node) => !wiped.includes(node)).length <= voters.length / 2)
     throw new RuntimeError(
       'USAGE',
       `the data directory is empty at ${wiped.map((node) => `${addresses.get(node)} (node ${node})`).join(' and ')}, so there is no quorum. If an old disk still exists, start its node with it. Otherwise, stop the empty nodes, run this again, and then start them`,
     );
-  if (voters.length > 1 && there.length > voters.length / 2)
+  if (voters.length > 1 && reachableVoters.length > voters.length / 2)
     throw new RuntimeError(
       'USAGE',
       runs || !voters.includes(self)
-        ? `node ${there.join(', ')} of ${voters.join(', ')} can be reached, which is a quorum: start them and check their logs. No recovery is needed`
+        ? `node ${reachableVoters.join(', ')} of ${voters.join(', ')} can be reached, which is a quorum: start them and check their logs. No recovery is needed`
         : `node ${self} is not running. Start it: with node ${answering.join(', ')}, which is reachable, it forms a quorum of ${voters.join(', ')}. No recovery is needed`,
     );
   const alive = wanted?.find((node) => answering.includes(node));
