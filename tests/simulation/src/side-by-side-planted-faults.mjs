@@ -320,7 +320,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     violations: [MEETING.retainedMissed],
     seconds: 1,
     from: 46,
-    file: `${BROKER}/publishing/retained/retained-store.ts`,
+    file: `${BROKER}/publishing/retained/store/retained-store.ts`,
     changes: [['Promise.all([this.#awaitPeerWrites(), ', "Promise.all(['all', "]],
   },
   {

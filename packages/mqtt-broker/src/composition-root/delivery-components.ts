@@ -10,7 +10,7 @@ import { Dispatcher } from '../publishing/publish/dispatcher.js';
 import { InProcessSubscribers } from '../publishing/publish/in-process-subscribers.js';
 import { RetainedReader } from '../publishing/retained/delivery/retained-reader.js';
 import { SequencerRegistry } from '../publishing/retained/delivery/sequencer-registry.js';
-import { UndeliveredRetainedTracker } from '../publishing/retained/undelivered-retained-tracker.js';
+import { UndeliveredRetainedTracker } from '../publishing/retained/delivery/undelivered-retained-tracker.js';
 import { InProcessConsumers } from '../publishing/streams/in-process-consumers.js';
 import { ReplaySubscriptions } from '../publishing/streams/replay-subscriptions.js';
 import { StreamReader } from '../publishing/streams/stream-reader.js';

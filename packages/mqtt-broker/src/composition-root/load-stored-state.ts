@@ -13,7 +13,7 @@ import { type JoinedShards, openShardsAndJoin } from '../engine/shard-lifecycle/
 import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { DelayedStore } from '../publishing/delayed/delayed-store.js';
-import { RetainedStore } from '../publishing/retained/retained-store.js';
+import { RetainedStore } from '../publishing/retained/store/retained-store.js';
 import { CursorCommitter } from '../sessions/state/cursor-committer.js';
 import { SessionStore } from '../sessions/state/session-store.js';
 import { HandoverRecord } from '../share-groups/coordinator/handover-record.js';

@@ -8,7 +8,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { RetainedTrie } from '../../../../packages/mqtt-broker/src/publishing/retained/retained-trie.js';
+import { RetainedTrie } from '../../../../packages/mqtt-broker/src/publishing/retained/store/retained-trie.js';
 import { AlarmStore } from '../../../../packages/mqtt-broker/src/publishing/silence/alarm-store.js';
 import { SilenceMonitor } from '../../../../packages/mqtt-broker/src/publishing/silence/silence-monitor.js';
 import { resolveWatchRules } from '../../../../packages/mqtt-broker/src/publishing/silence/watch-rules.js';

@@ -9,7 +9,7 @@ import type { ClientIdentity } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
+import type { UndeliveredRetainedTracker } from '../../publishing/retained/delivery/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
 import type { DeadLetterWriter, GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';

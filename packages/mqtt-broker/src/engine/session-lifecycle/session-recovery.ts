@@ -5,7 +5,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { SESSION_OPTIONS } from '../../limits/option-tables.js';
-import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
+import type { UndeliveredRetainedTracker } from '../../publishing/retained/delivery/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
 import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
 import type { Session } from '../../sessions/state/session.js';

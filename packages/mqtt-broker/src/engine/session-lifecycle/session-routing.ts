@@ -6,7 +6,7 @@ import type { ChangedSubscriptions } from '../../cluster/changed-subscriptions.j
 import type { MigrationKnowledge } from '../../cluster/filter-announcer.js';
 import type { RetainedReader } from '../../publishing/retained/delivery/retained-reader.js';
 import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
-import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
+import type { UndeliveredRetainedTracker } from '../../publishing/retained/delivery/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
 import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
 import type { LinkToClient, Session } from '../../sessions/state/session.js';

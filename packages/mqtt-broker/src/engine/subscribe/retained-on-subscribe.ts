@@ -14,7 +14,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { BarrierOutcome } from '../../cluster/retained-write-barrier.js';
 import type { Placeholder } from '../../publishing/retained/delivery/held-messages.js';
 import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
-import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { RetainedStore } from '../../publishing/retained/store/retained-store.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
 import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
 import { subscriptionInEitherForm } from './exclusive-prefix.js';

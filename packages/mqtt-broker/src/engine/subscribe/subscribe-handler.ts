@@ -27,8 +27,8 @@ import type { ExclusiveSubscriptionLocks } from '../../cluster/exclusive-subscri
 import { encodeSuback, encodeUnsuback } from '../../protocol/encode.js';
 import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../../protocol/packets.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
-import type { RetainedStore } from '../../publishing/retained/retained-store.js';
-import type { UndeliveredRetainedTracker } from '../../publishing/retained/undelivered-retained-tracker.js';
+import type { UndeliveredRetainedTracker } from '../../publishing/retained/delivery/undelivered-retained-tracker.js';
+import type { RetainedStore } from '../../publishing/retained/store/retained-store.js';
 import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';
 import type { LinkToClient, Session } from '../../sessions/state/session.js';
 import type { RemoteWorkers } from '../../share-groups/queues/remote-workers.js';

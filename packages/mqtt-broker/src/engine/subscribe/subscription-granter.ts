@@ -8,7 +8,7 @@ import type { QoS, SubscriptionRequest } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import { reasonText } from '../../protocol/reason-text.js';
 import type { SubscriptionTarget } from '../../protocol/topic-filter.js';
-import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { RetainedStore } from '../../publishing/retained/store/retained-store.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
 import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
 import type { SessionPort } from '../../sessions/delivery/session-connection-interface.js';

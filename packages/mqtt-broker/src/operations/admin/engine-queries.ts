@@ -32,7 +32,7 @@ import {
   reportReceivers,
 } from '../../publishing/publish/dispatch-dry-run.js';
 import type { Dispatcher } from '../../publishing/publish/dispatcher.js';
-import type { RetainedStore } from '../../publishing/retained/retained-store.js';
+import type { RetainedStore } from '../../publishing/retained/store/retained-store.js';
 import type { SilenceWatch } from '../../publishing/silence/silence-watch.js';
 import { StreamQueries, type StreamQueriesDeps } from '../../publishing/streams/stream-queries.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';

@@ -55,7 +55,7 @@ import type { PacketOrigin, StoredMessage } from '../../storage/log/stored-messa
 import type { PublishPath } from '../publish/publish-path.js';
 import { delayedProducerId } from '../publish/reserve-priority.js';
 import { StorageCharge } from '../publish/storage-quota.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import {
   acceptorOf,
   type DelayedEntry,

@@ -6,7 +6,7 @@ import { nextTurn } from '@robustmq/stdx/pause';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
 import { readRecords } from '../../storage/losses/read-skipping-lost-records.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import { decodeEvent, isNewer, type PresenceEvent, presenceTopic, retainedEvent } from './presence-event.js';
 
 export interface PresencePublisherDeps {

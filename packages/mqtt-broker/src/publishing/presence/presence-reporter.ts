@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { clientKind } from '../../access/client-kinds.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import {
   type ConnectionEnd,
   offlineReason,

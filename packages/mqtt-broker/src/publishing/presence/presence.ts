@@ -15,7 +15,7 @@ import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
 import type { Uptime } from '../../storage/uptime/uptime.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import { retainedEvent } from './presence-event.js';
 import { PresenceLog, RETRY_MS } from './presence-log.js';
 import { PresencePublisher } from './presence-publisher.js';

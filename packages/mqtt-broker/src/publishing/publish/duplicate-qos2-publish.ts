@@ -19,7 +19,7 @@ import type { LinkToClient } from '../../sessions/state/session.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import { reasonOfFailure } from '../../storage/log/storage-reason-code.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import { PendingPublish } from './pending-publish.js';
 import { messageOf, type PublishPath } from './publish-path.js';
 

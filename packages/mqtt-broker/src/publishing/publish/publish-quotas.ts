@@ -3,7 +3,7 @@
 import { type ClientQuota, SUBSCRIBERS_PER_MESSAGE } from '../../limits/client-quota.js';
 import type { PublishPacket } from '../../protocol/packets.js';
 import type { SessionMatch } from '../../sessions/state/subscription-index-types.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { type Records, StorageCharge } from './storage-quota.js';
 

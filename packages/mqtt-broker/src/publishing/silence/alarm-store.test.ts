@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { RetainedTrie } from '../retained/retained-trie.js';
+import { RetainedTrie } from '../retained/store/retained-trie.js';
 import { AlarmStore } from './alarm-store.js';
 import { TopicTable } from './topic-table.js';
 

@@ -13,7 +13,7 @@ import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adap
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
 import { readRecords } from '../../storage/losses/read-skipping-lost-records.js';
-import type { RetainedStore } from '../retained/retained-store.js';
+import type { RetainedStore } from '../retained/store/retained-store.js';
 import type { SilenceAlarm } from './silence-report.js';
 import type { TopicRow, TopicTable } from './topic-table.js';
 

@@ -13,7 +13,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { LowWatermarks } from '../../../cluster/low-watermarks.js';
 import { REPLY_MS_MAX } from '../../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../../cluster/session-transfer-format.js';
-import { pending, type UndeliveredRetainedTracker } from '../../../publishing/retained/undelivered-retained-tracker.js';
+import {
+  pending,
+  type UndeliveredRetainedTracker,
+} from '../../../publishing/retained/delivery/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../../publishing/streams/replay-subscriptions.js';
 import { unreadParts } from '../../../sessions/delivery/saved-inflight.js';
 import type { CursorCommitter } from '../../../sessions/state/cursor-committer.js';

@@ -7,7 +7,7 @@ import type { QueueEnd } from '../../../sessions/delivery/delivery-interfaces.js
 import type { DeliveryStats } from '../../../sessions/delivery/delivery-stats.js';
 import { sendOrDrop } from '../../../sessions/delivery/send-publish.js';
 import type { ActiveSubscription, Session } from '../../../sessions/state/session.js';
-import type { RetainedStore } from '../retained-store.js';
+import type { RetainedStore } from '../store/retained-store.js';
 import { isQoS0, type LiveMessage } from './live-message.js';
 
 export interface OvertakenTopicsDeps {

@@ -32,8 +32,8 @@ import { lowerQoS } from '../../../sessions/delivery/effective-qos.js';
 import { sendPublish } from '../../../sessions/delivery/send-publish.js';
 import type { ActiveSubscription, Session } from '../../../sessions/state/session.js';
 import { StoredMessage } from '../../../storage/log/stored-message.js';
-import type { RetainedStore } from '../retained-store.js';
-import type { RetainedMatch } from '../retained-trie.js';
+import type { RetainedStore } from '../store/retained-store.js';
+import type { RetainedMatch } from '../store/retained-trie.js';
 import type { SequencerRegistry } from './sequencer-registry.js';
 import type { WaitingSubscriptions } from './waiting-reads.js';
 

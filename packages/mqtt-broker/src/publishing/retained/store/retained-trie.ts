@@ -11,7 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at as itemAt } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { endOfLevel } from '../../protocol/topic-filter.js';
+import { endOfLevel } from '../../../protocol/topic-filter.js';
 
 export interface RetainedPage<Value> {
   readonly values: readonly Value[];

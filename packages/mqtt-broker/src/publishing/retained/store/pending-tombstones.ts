@@ -6,7 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Removal } from './tombstone-timestamps.js';
+import type { Removal } from './recent-removals.js';
 
 export interface PendingTombstonesDeps {
   readonly clock: Clock;

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import fc from 'fast-check';
-import { topicMatches } from '../../protocol/topic-filter.js';
+import { topicMatches } from '../../../protocol/topic-filter.js';
 import { type PageLimits, type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { firstTopics } from './sorted-topic-listing.js';
 

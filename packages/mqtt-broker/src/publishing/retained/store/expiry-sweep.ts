@@ -5,7 +5,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { StoredMessage } from '../../storage/log/stored-message.js';
+import { StoredMessage } from '../../../storage/log/stored-message.js';
 import type { RetainedTrie } from './retained-trie.js';
 
 /** Topics per batch, which takes less than a millisecond. A scan of a million topics takes a few minutes. */

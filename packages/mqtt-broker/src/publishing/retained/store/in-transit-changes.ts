@@ -2,7 +2,7 @@
 // applied yet. Until then, the mirror holds the topic's previous message.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Message } from '../../protocol/message.js';
+import type { Message } from '../../../protocol/message.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 
 interface InTransit {

@@ -6,8 +6,8 @@
 // A second tag names the bridge, which must not send the removal back. Earlier versions ignore that tag.
 
 import { assert } from '@robustmq/stdx/assert';
-import { clientKind } from '../../access/client-kinds.js';
-import type { KeyedAppend, KeyedRecord } from '../../storage/log/compacted-shard-cache.js';
+import { clientKind } from '../../../access/client-kinds.js';
+import type { KeyedAppend, KeyedRecord } from '../../../storage/log/compacted-shard-cache.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 
 /**

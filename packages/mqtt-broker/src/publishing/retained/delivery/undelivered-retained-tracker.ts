@@ -9,8 +9,8 @@
 //     of the replaced subscription then clears it.
 
 import type { Logger } from '@robustmq/stdx/logger';
-import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
-import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
+import type { ActiveSubscription, Session } from '../../../sessions/state/session.js';
+import type { SubscriptionRecord } from '../../../sessions/state/subscription-record.js';
 
 export class UndeliveredRetainedTracker {
   readonly #logger: Logger;

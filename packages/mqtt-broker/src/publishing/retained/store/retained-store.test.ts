@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards, type ShardStorage } from '@robustmq/storage-adapter';
-import { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
-import type { Message } from '../../protocol/message.js';
-import { KillableStorage } from '../../testing/crash-simulating-stores.js';
+import { LimitViolationReporter } from '../../../limits/limit-violation-reporter.js';
+import type { Message } from '../../../protocol/message.js';
+import { KillableStorage } from '../../../testing/crash-simulating-stores.js';
 import { RetainedStore } from './retained-store.js';
 
 let clock: ManualClock;

@@ -23,32 +23,32 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { type ShardDescription, StorageError } from '@robustmq/storage-adapter';
-import { clientKind } from '../../access/client-kinds.js';
-import { isAlarm, PRESENCE } from '../../access/reserved-topics.js';
-import type { BarrierOutcome, BarrierResult } from '../../cluster/retained-write-barrier.js';
-import type { BackpressureGate } from '../../limits/backpressure-gate.js';
-import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
-import type { MemoryRequest } from '../../limits/memory-admission.js';
-import type { Message } from '../../protocol/message.js';
-import type { QoS } from '../../protocol/packets.js';
-import { isTight } from '../../protocol/publish-frame.js';
+import { clientKind } from '../../../access/client-kinds.js';
+import { isAlarm, PRESENCE } from '../../../access/reserved-topics.js';
+import type { BarrierOutcome, BarrierResult } from '../../../cluster/retained-write-barrier.js';
+import type { BackpressureGate } from '../../../limits/backpressure-gate.js';
+import type { LimitViolationReporter } from '../../../limits/limit-violation-reporter.js';
+import type { MemoryRequest } from '../../../limits/memory-admission.js';
+import type { Message } from '../../../protocol/message.js';
+import type { QoS } from '../../../protocol/packets.js';
+import { isTight } from '../../../protocol/publish-frame.js';
 import {
   CompactedShardCache,
   type CompactedShardCacheDeps,
   type KeyedAppend,
   type KeyedRecord,
-} from '../../storage/log/compacted-shard-cache.js';
-import { FENCE_RECORD, UNREACHABLE_END } from '../../storage/log/fence-record.js';
-import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
-import type { Uptime } from '../../storage/uptime/uptime.js';
+} from '../../../storage/log/compacted-shard-cache.js';
+import { FENCE_RECORD, UNREACHABLE_END } from '../../../storage/log/fence-record.js';
+import { encodeStoredMessage, StoredMessage } from '../../../storage/log/stored-message.js';
+import type { Uptime } from '../../../storage/uptime/uptime.js';
 import { DeferredChanges } from './deferred-changes.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
+import { UnappliedPeerRetained } from './in-transit-changes.js';
 import { PendingTombstones } from './pending-tombstones.js';
+import { originOf, type Removal, removalOf, removalRecord, TombstoneTimestamps } from './recent-removals.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
-import { originOf, type Removal, removalOf, removalRecord, TombstoneTimestamps } from './tombstone-timestamps.js';
-import { UnappliedPeerRetained } from './unapplied-peer-retained.js';
 
 /** Memory that an unshared topic level uses in the trie, in bytes. */
 const LEVEL_BYTES = 64;
