@@ -144,7 +144,7 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
   }
 
   onRetainedTaken(): void {
-    this.#broker.pendingRetained.settle(this.session);
+    this.#broker.pendingRetained.clearCompletedMarks(this.session);
   }
 
   onProgress(shard: number): void {

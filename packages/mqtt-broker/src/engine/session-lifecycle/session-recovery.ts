@@ -135,7 +135,7 @@ export class SessionRecovery {
       session.takeUnsaved(); // unchanged since they were stored
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     }
-    if (subscriptions.some(({ isRetainedOwed }) => isRetainedOwed)) pendingRetained.restored(session);
+    if (subscriptions.some(({ isRetainedOwed }) => isRetainedOwed)) pendingRetained.onRestored(session);
     // Not every epoch reaches the record, and the next one must outdate the saved state.
     this.#deps.lifecycle.restored(session, saved ? { ...record, epoch: saved.epoch } : record);
   }

@@ -59,7 +59,7 @@ export class SessionRouting {
     const { index, pendingRetained, retainedOnSubscribe } = this.#deps;
     assert(session.link !== undefined, 'an online session must have a connection');
     index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
-    retainedOnSubscribe.onStarted(session, pendingRetained.started(session));
+    retainedOnSubscribe.onStarted(session, pendingRetained.onConnected(session));
     this.#deps.groupCoordinator.connected(session);
     this.onCapacity(session);
   }

@@ -99,10 +99,10 @@ export class DuplicateQos2Publish {
    */
   #retainAgain(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
     const { retained } = this.#deps;
-    if (!packet.retain || !retained.isRepeatOf(packet.topicName, link.session.clientId)) return undefined;
-    const message = this.#rebuildMessage(link, packet, retained.timeOfNext(packet));
-    const isStored = retained.admits(message) === 'full' ? retained.removeOlder(message) : retained.store(message);
-    retained.recordRepeat(message);
+    if (!packet.retain || !retained.isRetransmissionBy(packet.topicName, link.session.clientId)) return undefined;
+    const message = this.#rebuildMessage(link, packet, retained.nextTimestamp(packet));
+    const isStored = !retained.admits(message) ? retained.removeOlder(message) : retained.store(message);
+    retained.recordRetransmission(message);
     return isStored;
   }
 

@@ -14,7 +14,7 @@ import type { LowWatermarks } from '../../../cluster/low-watermarks.js';
 import { REPLY_MS_MAX } from '../../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../../cluster/session-transfer-format.js';
 import {
-  pending,
+  markedSubscriptions,
   type UndeliveredRetainedTracker,
 } from '../../../publishing/retained/delivery/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../../publishing/streams/replay-subscriptions.js';
@@ -44,7 +44,7 @@ export interface SessionReceiverDeps {
   readonly subscriptions: ActiveSubscriptions;
   readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
   readonly replays: Pick<ReplaySubscriptions, 'pinned' | 'allOf'>;
-  readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'restored'>;
+  readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'onRestored'>;
   readonly cursors: CursorCommitter;
   readonly sessionLog: Qos2SessionLog;
   readonly lowWatermarks: LowWatermarks;
@@ -116,7 +116,7 @@ export class SessionReceiver {
     const { session, announced } = this.#activate(stored, places);
     if (session.durable !== undefined) this.#deps.checkpoints.onArrived();
     // These subscription records may not be stored yet.
-    session.restoreUnsaved(new Map(pending(session).map(({ record }) => [record.number, record])));
+    session.restoreUnsaved(new Map(markedSubscriptions(session).map(({ record }) => [record.number, record])));
     if (isStale) session.restoreUnsaved(session.allUnsaved());
     for (const packetId of received)
       session.incoming.set(packetId, { kind: 'received', at: recovered.inbound.get(packetId) });
@@ -192,7 +192,7 @@ export class SessionReceiver {
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     });
     if (!stored.hasInlineSubscriptions) session.takeUnsaved(); // already stored unchanged
-    pendingRetained.restored(session);
+    pendingRetained.onRestored(session);
     announced.catch(() => {}); // the caller gets the error
     return { session, announced };
   }

@@ -3,7 +3,7 @@
 // client's send window and socket allow.
 //
 // A retained message can therefore be replaced during a read. The subscription gets the replacement as a live message,
-// and the read must not send the older value after it (#currentMatch() and #sendMatch()):
+// and the read must not send the older value after it (#currentMatch() and #sendMatch(); the README has a table):
 //
 //   - A match that was fetched in an earlier event-loop iteration is skipped if it has been replaced. If the client may
 //     not have received the replacement, it gets the topic's current message instead.

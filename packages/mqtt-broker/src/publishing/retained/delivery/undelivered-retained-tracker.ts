@@ -1,8 +1,8 @@
 // Tracks the retained messages that are pending for a new subscription of a persistent session.
 //
-//   - From SUBACK until all those messages are sent and acknowledged, the subscription record is marked `owed`. After a
-//     restart, the retained messages of marked subscriptions are sent again. The client has no reason to subscribe
-//     again, so it would otherwise miss the rest. This may cause duplicates.
+//   - From SUBACK until all those messages are sent and acknowledged, the subscription record is marked
+//     (`isRetainedOwed`). After a restart, the retained messages of marked subscriptions are sent again. The client has no
+//     reason to subscribe again, so it would otherwise miss the rest. This may cause duplicates.
 //   - The mark is cleared only for subscriptions whose messages were sent, because another SUBSCRIBE may be in
 //     progress.
 //   - A subscription that replaces a marked one, and asks for no retained messages itself, inherits the mark. The read
@@ -26,10 +26,10 @@ export class UndeliveredRetainedTracker {
   }
 
   /** Called when all retained messages for a subscription were sent. */
-  readonly onComplete = (session: Session, held: ActiveSubscription): void => {
-    if (!held.record.isRetainedOwed) return;
-    if (this.#sent.get(session)?.push(held) === undefined) this.#sent.set(session, [held]);
-    this.settle(session);
+  readonly onComplete = (session: Session, subscription: ActiveSubscription): void => {
+    if (!subscription.record.isRetainedOwed) return;
+    if (this.#sent.get(session)?.push(subscription) === undefined) this.#sent.set(session, [subscription]);
+    this.clearCompletedMarks(session);
   };
 
   /** Must be called when `record`, which asks for no retained messages, replaces another subscription. */
@@ -41,19 +41,20 @@ export class UndeliveredRetainedTracker {
     return this.#markOrigins.get(record) ?? record;
   }
 
-  restored(session: Session): void {
-    if (pending(session).length > 0) this.#restored.add(session);
+  /** Called when a session is loaded from storage, or arrives from a peer. */
+  onRestored(session: Session): void {
+    if (markedSubscriptions(session).length > 0) this.#restored.add(session);
   }
 
   /** Called when the client connects. Returns the subscriptions whose retained messages must be resent. */
-  started(session: Session): readonly ActiveSubscription[] {
-    return this.#restored.delete(session) ? pending(session) : [];
+  onConnected(session: Session): readonly ActiveSubscription[] {
+    return this.#restored.delete(session) ? markedSubscriptions(session) : [];
   }
 
   /**
    * Clears the mark of completed subscriptions. Called when a retained message is acknowledged or the last one is sent.
    */
-  settle(session: Session): void {
+  clearCompletedMarks(session: Session): void {
     const sent = this.#sent.get(session);
     const { durable, subscriptions } = session;
     if (sent === undefined || durable === undefined || durable.hasRetained) return;
@@ -69,6 +70,6 @@ export class UndeliveredRetainedTracker {
   }
 }
 
-export function pending({ subscriptions }: Session): ActiveSubscription[] {
+export function markedSubscriptions({ subscriptions }: Session): ActiveSubscription[] {
   return [...subscriptions.values()].filter(({ record }) => record.isRetainedOwed);
 }

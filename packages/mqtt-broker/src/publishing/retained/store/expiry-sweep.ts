@@ -25,7 +25,7 @@ export interface ExpirySweepDeps {
 /** Runs as long as any retained message has an expiry time. */
 export class ExpirySweep {
   readonly #deps: ExpirySweepDeps;
-  #state: 'idle' | 'resting' | 'running' | 'closed' = 'idle';
+  #state: 'idle' | 'paused' | 'running' | 'closed' = 'idle';
   /** Whether a message that will expire was found or added since the scan started. */
   #isNeeded = false;
   #timer: Timer | undefined;
@@ -35,14 +35,14 @@ export class ExpirySweep {
   }
 
   /** Called when a message with an expiry time is retained. */
-  expect(): void {
+  schedule(): void {
     this.#isNeeded = true;
     if (this.#state === 'idle') this.#pause();
   }
 
   /** Starts the next scan now, because the store is full. */
   expedite(): void {
-    if (this.#state === 'resting') this.#begin();
+    if (this.#state === 'paused') this.#begin();
   }
 
   close(): void {
@@ -51,12 +51,12 @@ export class ExpirySweep {
   }
 
   #pause(): void {
-    this.#state = 'resting';
+    this.#state = 'paused';
     this.#timer = this.#deps.clock.setTimer(PAUSE_MS, () => this.#begin(), 'deferrable');
   }
 
   #begin(): void {
-    assert(this.#state === 'resting', 'only one sweep can run at a time');
+    assert(this.#state === 'paused', 'only one sweep can run at a time');
     this.#timer?.cancel();
     this.#state = 'running';
     this.#isNeeded = false;

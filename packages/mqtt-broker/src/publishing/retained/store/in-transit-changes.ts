@@ -1,5 +1,5 @@
-// Tracks retained messages from peers that local subscribers have received, but that the in-memory mirror has not
-// applied yet. Until then, the mirror holds the topic's previous message.
+// Tracks retained messages from peers that local subscribers have received, but that the store's trie has not
+// applied yet. Until then, the trie holds the topic's previous message.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Message } from '../../../protocol/message.js';
@@ -19,13 +19,13 @@ const TRANSIT_MS_MAX = 5_000;
 /** Covers one millisecond of changes from a thousand brokers. The oldest entries are evicted. */
 const TOPICS_MAX = 65_536;
 
-export class UnappliedPeerRetained {
+export class InTransitChanges {
   readonly #clock: Clock;
   readonly #changedAtMs: (topicName: string) => number | undefined;
   /** By topic name, oldest entry first. */
   readonly #topics = new Map<string, InTransit>();
 
-  /** `changedAtMs` returns the publish time of a topic's last change in the mirror. */
+  /** `changedAtMs` returns the publish time of a topic's last change in the trie. */
   constructor(clock: Clock, changedAtMs: (topicName: string) => number | undefined) {
     this.#clock = clock;
     this.#changedAtMs = changedAtMs;
@@ -33,12 +33,12 @@ export class UnappliedPeerRetained {
 
   record({ topicName, publishedAtMs }: Pick<Message, 'topicName' | 'publishedAtMs'>): void {
     this.#topics.delete(topicName);
-    if (this.#changedAtMs(topicName) === publishedAtMs) return; // already in the mirror
+    if (this.#changedAtMs(topicName) === publishedAtMs) return; // already in the trie
     this.#topics.set(topicName, { publishedAtMs, recordedMs: this.#clock.now() });
     if (this.#topics.size > TOPICS_MAX) deleteOldest(this.#topics);
   }
 
-  /** Called when the mirror applies a change of the topic. Drops the entry if it is the awaited change. */
+  /** Called when the trie applies a change of the topic. Drops the entry if it is the awaited change. */
   onChange(topicName: string): void {
     this.has(topicName);
   }
@@ -47,14 +47,14 @@ export class UnappliedPeerRetained {
   has(topicName: string): boolean {
     const inTransit = this.#topics.get(topicName);
     if (inTransit === undefined) return false;
-    const isOver = this.#clock.now() >= inTransit.recordedMs + TRANSIT_MS_MAX;
-    if (!isOver && this.#changedAtMs(topicName) !== inTransit.publishedAtMs) return true;
+    const isTimedOut = this.#clock.now() >= inTransit.recordedMs + TRANSIT_MS_MAX;
+    if (!isTimedOut && this.#changedAtMs(topicName) !== inTransit.publishedAtMs) return true;
     this.#topics.delete(topicName);
     return false;
   }
 
   /**
-   * Drops all entries recorded before `nowMs` (monotonic clock), because the mirror now has those changes or later
+   * Drops all entries recorded before `nowMs` (monotonic clock), because the trie now has those changes or later
    * ones.
    */
   forgetBefore(nowMs: number): void {

@@ -14,7 +14,7 @@ import { deleteOldest } from './evict-oldest-map-entry.js';
  * Maximum number of removal times to remember. It is enough for the packets that clients resend after a reconnect. An
  * entry costs little more than its topic name.
  */
-const REMOVALS_KNOWN = 4096;
+const REMOVALS_MAX = 4096;
 const TIME_TAG = 'removed-at:';
 const ORIGIN_TAG = 'removed-through:';
 
@@ -26,7 +26,7 @@ export interface Removal {
 }
 
 /** Removals by topic. The oldest entries are evicted. */
-export class TombstoneTimestamps {
+export class RecentRemovals {
   readonly #removals = new Map<string, Removal>();
 
   get(topicName: string): Removal | undefined {
@@ -40,9 +40,9 @@ export class TombstoneTimestamps {
   record(removal: Removal): void {
     this.#removals.delete(removal.topicName); // moves the entry to the end
     this.#removals.set(removal.topicName, removal);
-    if (this.#removals.size <= REMOVALS_KNOWN) return;
+    if (this.#removals.size <= REMOVALS_MAX) return;
     deleteOldest(this.#removals);
-    assert(this.#removals.size === REMOVALS_KNOWN, 'removal times must stay bounded');
+    assert(this.#removals.size === REMOVALS_MAX, 'removal times must stay bounded');
   }
 }
 

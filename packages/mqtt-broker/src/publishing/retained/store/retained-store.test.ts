@@ -32,7 +32,12 @@ const open = (own: ShardStorage = storage) =>
 /** Returns a QoS 2 message on `t`, published now, which its client may retransmit. */
 function published(store: RetainedStore, payload: string): Message {
   const fields = { topicName: 't', qos: 2, retain: true, publisherId: 'p', properties: undefined } as const;
-  return { ...fields, payload: Buffer.from(payload), publishedAtMs: store.timeOfNext(fields), expiresAtMs: undefined };
+  return {
+    ...fields,
+    payload: Buffer.from(payload),
+    publishedAtMs: store.nextTimestamp(fields),
+    expiresAtMs: undefined,
+  };
 }
 
 test('a message published right after a removal is newer, however long storage took for the removal', async () => {
@@ -91,8 +96,8 @@ test('expired messages are evicted as soon as the store is full', async () => {
   const expiresAtMs = clock.wallTime() + 1_000;
   for (let n = 0; n < 10; n++) await store.store({ ...published(store, 'brief'), topicName: `t/${n}`, expiresAtMs });
   await clock.advanceAndSettle('2s');
-  expect(store.admits(published(store, 'refused'))).toBe('full');
-  expect(store.admits(published(store, 'next'))).toBe('room');
+  expect(store.admits(published(store, 'refused'))).toBe(false);
+  expect(store.admits(published(store, 'next'))).toBe(true);
   await store.close();
 });
 

@@ -14,7 +14,7 @@
 //     contains them.
 //   - On a topic whose messages may be retransmitted, timestamps increase strictly, regardless of clock skew. The
 //     timestamps then show which message is newer.
-//   - Messages set with show() are not stored. They are broker statistics, which are meaningless after a restart.
+//   - Messages set with retainInMemory() are not stored. They are broker statistics, which are meaningless after a restart.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
@@ -44,9 +44,9 @@ import type { Uptime } from '../../../storage/uptime/uptime.js';
 import { DeferredChanges } from './deferred-changes.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
-import { UnappliedPeerRetained } from './in-transit-changes.js';
+import { InTransitChanges } from './in-transit-changes.js';
 import { PendingTombstones } from './pending-tombstones.js';
-import { originOf, type Removal, removalOf, removalRecord, TombstoneTimestamps } from './recent-removals.js';
+import { originOf, RecentRemovals, type Removal, removalOf, removalRecord } from './recent-removals.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
 
@@ -69,7 +69,8 @@ interface Change {
   readonly origin: string;
 }
 
-interface StoreCallbacks extends Change {
+/** A change whose append has no outcome yet. */
+interface PendingWrite extends Change {
   readonly resolve: (done?: Promise<void>) => void;
   readonly reject: (error: unknown) => void;
   /** The promise that `resolve` and `reject` settle. */
@@ -79,10 +80,10 @@ interface StoreCallbacks extends Change {
   readonly isDeferred?: boolean;
 }
 
-/** The pending changes of one topic. */
-interface Changes {
+/** The pending writes of one topic. */
+interface TopicWrites {
   count: number;
-  last: StoreCallbacks;
+  last: PendingWrite;
 }
 
 /** While memory is low, the retained message of a known topic may still grow by this much. */
@@ -105,10 +106,10 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
 }
 
 /**
- * Maximum number of topics in #repeats. It is enough for the packets that clients resend after a reconnect. An entry
- * costs little more than its topic name.
+ * Maximum number of topics in #retransmissions. It is enough for the packets that clients resend after a reconnect. An
+ * entry costs little more than its topic name.
  */
-const REPEATS_KNOWN = 4096;
+const RETRANSMISSIONS_MAX = 4096;
 /** A timestamp further in the future than this comes from a faulty clock and is ignored. */
 const AHEAD_MS_MAX = 10_000;
 
@@ -119,21 +120,22 @@ export class RetainedStore {
    * cached.
    */
   readonly #trie = new RetainedTrie<Buffer>();
-  readonly #shard: CompactedShardCache<StoreCallbacks>;
+  readonly #shard: CompactedShardCache<PendingWrite>;
   readonly #sweep: ExpirySweep;
-  readonly #shown = new Set<string>();
-  readonly #removals = new TombstoneTimestamps();
+  /** The topics whose message is in the trie, but not in the shard. */
+  readonly #memoryOnlyTopics = new Set<string>();
+  readonly #removals = new RecentRemovals();
   /**
    * Topics whose latest change, stored or pending, came from a retransmitted packet. The value is the id of the client
    * that sent it. The oldest entries are evicted.
    */
-  readonly #repeats = new Map<string, string>();
+  readonly #retransmissions = new Map<string, string>();
   /** Pending writes, by topic. */
-  readonly #changes = new Map<string, Changes>();
+  readonly #writesByTopic = new Map<string, TopicWrites>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
-  readonly #inTransit: UnappliedPeerRetained;
+  readonly #inTransit: InTransitChanges;
   readonly #deferred: DeferredChanges<Change>;
-  readonly #expired: PendingTombstones;
+  readonly #tombstones: PendingTombstones;
   /** One set for each call of trackingNewMessages() in progress. */
   readonly #newMessageSets = new Set<WeakSet<Buffer>>();
   /** Resolves when the peers have stored their pending retained messages. */
@@ -156,28 +158,28 @@ export class RetainedStore {
       ownRecords: 'whenStored',
       mirror: {
         onRecord: (record) => this.#onRecord(record),
-        onPage: () => this.#expired.write(),
+        onPage: () => this.#tombstones.write(),
         onStored: ({ topicName, resolve, isDeferred }) => {
-          if (!isDeferred) this.#countOut(topicName);
+          if (!isDeferred) this.#endWrite(topicName);
           resolve();
         },
-        onFailed: (store, error) => (store.isDeferred ? store.reject(error) : this.#onFailed(store, error)),
+        onFailed: (write, error) => (write.isDeferred ? write.reject(error) : this.#onFailed(write, error)),
         onOverdue: ({ onOverdue }) => onOverdue?.(),
       },
     });
     this.#deferred = new DeferredChanges(clock, (change) => {
-      const store = { ...storeCallbacksOf(change, undefined), isDeferred: true };
-      this.#shard.append(recordOf(change), store);
-      return store.done;
+      const write = { ...pendingWriteOf(change, undefined), isDeferred: true };
+      this.#shard.append(recordOf(change), write);
+      return write.done;
     });
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
     this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
-    this.#inTransit = new UnappliedPeerRetained(deps.clock, (topicName) => this.changedAtMs(topicName));
-    this.#expired = new PendingTombstones({
+    this.#inTransit = new InTransitChanges(deps.clock, (topicName) => this.changedAtMs(topicName));
+    this.#tombstones = new PendingTombstones({
       clock: deps.clock,
       mirroredTo: () => this.#shard.mirroredTo,
-      append: (removals) => this.#changeNext(removals.map(changeOfRemoval)),
+      append: (removals) => this.#writeIfCurrent(removals.map(changeOfRemoval)),
     });
   }
 
@@ -212,16 +214,16 @@ export class RetainedStore {
    * Resolves when the trie contains all messages that any broker has retained so far. Calls in the same event-loop
    * iteration share one request. Errors: StorageError.
    */
-  #mirrored(): Promise<BarrierOutcome> {
+  #peerChangesApplied(): Promise<BarrierOutcome> {
     if (!this.#shard.isShared) return Promise.resolve('all');
     this.#peerBarrier ??= new Promise<void>((ask) => this.#deps.clock.setImmediate(ask)).then(() => {
       this.#peerBarrier = undefined;
-      return this.#mirrorAll();
+      return this.#fetchPeerChanges();
     });
     return this.#peerBarrier;
   }
 
-  async #mirrorAll(): Promise<BarrierOutcome> {
+  async #fetchPeerChanges(): Promise<BarrierOutcome> {
     const requestedMs = this.#deps.clock.now();
     // The log end covers the writes of brokers that have stopped.
     const [peers] = await Promise.all([this.#awaitPeerWrites(), this.#shard.caughtUp()]);
@@ -231,7 +233,7 @@ export class RetainedStore {
   }
 
   get size(): number {
-    return this.#trie.size - this.#shown.size;
+    return this.#trie.size - this.#memoryOnlyTopics.size;
   }
 
   /** Memory used by all retained messages and their topics, in bytes. */
@@ -255,27 +257,29 @@ export class RetainedStore {
    *
    * A `rejectable` publish can get a reason code. A `deferred` one is a will or a delayed message.
    */
-  admits(message: Message, publish?: 'rejectable' | 'deferred'): 'room' | 'full' {
+  admits(message: Message, publish?: 'rejectable' | 'deferred'): boolean {
     const { retainedMessagesMax, retainedBytesMax, presence } = this.#deps.options;
-    if (message.payload.length === 0) return 'room';
+    if (message.payload.length === 0) return true;
     const isLocal = message.publisherId === '';
     const isPresence = isLocal && presence === true && message.topicName.startsWith(PRESENCE);
-    const isOwn = publish === 'deferred' || isPresence || (isLocal && isAlarm(message.topicName));
+    const isFromBroker = publish === 'deferred' || isPresence || (isLocal && isAlarm(message.topicName));
     const replaced = this.#trie.get(message.topicName);
     const size = this.size - this.#presence.size;
     const bytes = this.#bytes - this.#presence.bytes;
-    const full = size >= retainedMessagesMax && replaced === undefined;
+    const isAtCountLimit = size >= retainedMessagesMax && replaced === undefined;
     const freed =
-      replaced === undefined || this.#shown.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
+      replaced === undefined || this.#memoryOnlyTopics.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
     const growth = sizeOf(message.topicName, message.payload) - freed;
     const who = { topic: message.topicName, clientId: message.publisherId };
-    const isUpdate = growth <= 0 || (publish !== 'rejectable' && this.#hasOrAwaits(message.topicName));
+    const isUpdate = growth <= 0 || (publish !== 'rejectable' && this.#hasMessageOrWrite(message.topicName));
     const request = isUpdate ? 'retained update' : growthRequest(replaced, growth);
-    if (this.#deps.limitReporter.lacksMemory(request, isOwn ? 'broker' : clientKind(message.publisherId).name, who)) {
+    if (
+      this.#deps.limitReporter.lacksMemory(request, isFromBroker ? 'broker' : clientKind(message.publisherId).name, who)
+    ) {
       this.refused++;
-      return 'full';
+      return false;
     }
-    if (isPresence || growth <= 0 || (!full && bytes + growth <= retainedBytesMax)) return 'room';
+    if (isPresence || growth <= 0 || (!isAtCountLimit && bytes + growth <= retainedBytesMax)) return true;
     this.#sweep.expedite();
     this.refused++;
     this.#deps.limitReporter.report('retained', {
@@ -287,7 +291,7 @@ export class RetainedStore {
       retainedBytes: bytes,
       bytesMax: retainedBytesMax,
     });
-    return 'full';
+    return false;
   }
 
   /**
@@ -295,7 +299,7 @@ export class RetainedStore {
    * For `onOverdue`, see ShardAppenderHandler.
    */
   store(message: Message, onOverdue?: () => void): Promise<void> {
-    return this.#change(this.#changeBy(message), onOverdue);
+    return this.#write(this.#changeBy(message), onOverdue);
   }
 
   /** Returns the error with which storage would reject a message now for lack of space. Writes nothing. */
@@ -317,25 +321,25 @@ export class RetainedStore {
   storeLater(message: Message): Promise<void> | undefined {
     if (this.#state === 'closed' || this.#deferred.isFull || this.#deps.hasPeers()) return this.store(message);
     // If a pending QoS 1 or 2 write of the topic fails, #onFailed() needs the outcome of this one.
-    if (this.#changes.get(message.topicName)?.last.qos) return this.store(message);
+    if (this.#writesByTopic.get(message.topicName)?.last.qos) return this.store(message);
     // Subscribers get the topics in order of creation, so a new one must not overtake pending ones.
-    if (this.#changes.size > 0 && this.#trie.get(message.topicName) === undefined) return this.store(message);
+    if (this.#writesByTopic.size > 0 && this.#trie.get(message.topicName) === undefined) return this.store(message);
     const { topicName, publishedAtMs, qos, retained, origin } = this.#changeBy(message);
-    this.#repeats.delete(topicName);
-    this.#expired.forget(topicName);
+    this.#retransmissions.delete(topicName);
+    this.#tombstones.forget(topicName);
     if (retained === undefined) this.#removals.record({ topicName, removedAtMs: publishedAtMs, origin });
-    this.#mirrorStored(topicName, retained);
+    this.#applyStored(topicName, retained);
     this.#deferred.add({ topicName, publishedAtMs, qos, origin, retained: this.#trie.get(topicName) }); // shares the trie's copy
     return undefined;
   }
 
   onBrokersChanged(): void {
-    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#writeNow(change);
+    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#writeDeferred(change);
   }
 
   /** Turns a deferred change into an ordinary write. It has QoS 0, so a failure is reported to nobody. */
-  #writeNow(change: Change | undefined): void {
-    if (change !== undefined) this.#change(change).catch(() => {});
+  #writeDeferred(change: Change | undefined): void {
+    if (change !== undefined) this.#write(change).catch(() => {});
   }
 
   /**
@@ -344,14 +348,14 @@ export class RetainedStore {
    * 3.1.1, [MQTT-3.3.1-5] of MQTT 5
    */
   removeOlder(message: Message): Promise<void> {
-    return this.#hasOrAwaits(message.topicName) ? this.#change(this.#evictionBy(message)) : Promise.resolve();
+    return this.#hasMessageOrWrite(message.topicName) ? this.#write(this.#evictionBy(message)) : Promise.resolve();
   }
 
   /** A bridge's deletion of a topic that is already removed repeats that removal, which the bridge may not have sent yet. */
   #changeBy(message: Message): Change {
     const change = changeOf(message);
     const { topicName, retained, origin } = change;
-    if (retained !== undefined || origin === '' || this.#hasOrAwaits(topicName)) return change;
+    if (retained !== undefined || origin === '' || this.#hasMessageOrWrite(topicName)) return change;
     const earlier = this.#removals.get(topicName);
     if (earlier === undefined || earlier.origin === origin) return change;
     return { ...change, publishedAtMs: earlier.removedAtMs, origin: earlier.origin };
@@ -360,7 +364,7 @@ export class RetainedStore {
   /** An eviction comes through the bridge that brought the new message, or else through that of the evicted one. */
   #evictionBy(message: Message): Change {
     const { topicName, publishedAtMs, qos } = message;
-    const pending = this.#deferred.has(topicName) ? undefined : this.#changes.get(topicName)?.last;
+    const pending = this.#deferred.has(topicName) ? undefined : this.#writesByTopic.get(topicName)?.last;
     const stored = this.get(topicName);
     const evicted = pending?.origin ?? (stored === undefined ? '' : originOf(stored));
     return { topicName, publishedAtMs, qos, retained: undefined, origin: originOf(message) || evicted };
@@ -368,13 +372,13 @@ export class RetainedStore {
 
   /** Removes the topic's retained message, whoever published it. Resolves when the removal is stored. */
   remove({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): Promise<void> {
-    if (!this.#hasOrAwaits(topicName)) return Promise.resolve();
-    const publishedAtMs = this.timeOfNext({ topicName, qos });
-    return this.#change({ topicName, publishedAtMs, qos, retained: undefined, origin: '' });
+    if (!this.#hasMessageOrWrite(topicName)) return Promise.resolve();
+    const publishedAtMs = this.nextTimestamp({ topicName, qos });
+    return this.#write({ topicName, publishedAtMs, qos, retained: undefined, origin: '' });
   }
 
-  #hasOrAwaits(topicName: string): boolean {
-    return this.#trie.get(topicName) !== undefined || this.#changes.has(topicName);
+  #hasMessageOrWrite(topicName: string): boolean {
+    return this.#trie.get(topicName) !== undefined || this.#writesByTopic.has(topicName);
   }
 
   /**
@@ -382,32 +386,32 @@ export class RetainedStore {
    * also write retained messages. It is also strictly later if the new or the previous message has QoS 2, and so may be
    * retransmitted. Otherwise the timestamps may be equal, so that a busy topic does not run ahead of the clock.
    */
-  timeOfNext({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
+  nextTimestamp({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
     const nowMs = this.#deps.clock.wallTime();
     let timeMs = nowMs;
     const follow = (lastMs: number, lastQoS: QoS) => {
       if (lastMs > nowMs + AHEAD_MS_MAX) return;
-      const isTold = qos === 2 || lastQoS === 2 || this.#shard.isShared;
-      timeMs = Math.max(timeMs, isTold ? lastMs + 1 : lastMs);
+      const mustIncrease = qos === 2 || lastQoS === 2 || this.#shard.isShared;
+      timeMs = Math.max(timeMs, mustIncrease ? lastMs + 1 : lastMs);
     };
     const current = this.get(topicName);
     if (current !== undefined) follow(current.publishedAtMs, current.qos);
     else follow(this.#removals.get(topicName)?.removedAtMs ?? 0, 2);
-    const inTransit = this.#changes.get(topicName)?.last;
-    if (inTransit !== undefined) follow(inTransit.publishedAtMs, inTransit.qos);
+    const pending = this.#writesByTopic.get(topicName)?.last;
+    if (pending !== undefined) follow(pending.publishedAtMs, pending.qos);
     return timeMs;
   }
 
   /** Records that the message came from a retransmitted packet. */
-  recordRepeat({ topicName, publisherId }: Message): void {
-    this.#repeats.set(topicName, publisherId);
-    if (this.#repeats.size > REPEATS_KNOWN) deleteOldest(this.#repeats);
-    assert(this.#repeats.size <= REPEATS_KNOWN, 'tracked retransmissions must stay bounded');
+  recordRetransmission({ topicName, publisherId }: Message): void {
+    this.#retransmissions.set(topicName, publisherId);
+    if (this.#retransmissions.size > RETRANSMISSIONS_MAX) deleteOldest(this.#retransmissions);
+    assert(this.#retransmissions.size <= RETRANSMISSIONS_MAX, 'tracked retransmissions must stay bounded');
   }
 
   /** Returns whether the topic's last change came from a retransmitted packet of this client. */
-  isRepeatOf(topicName: string, clientId: string): boolean {
-    return this.#repeats.get(topicName) === clientId;
+  isRetransmissionBy(topicName: string, clientId: string): boolean {
+    return this.#retransmissions.get(topicName) === clientId;
   }
 
   /**
@@ -417,39 +421,39 @@ export class RetainedStore {
   async storeOlder(message: Message, sinceMs: number): Promise<void> {
     const { topicName } = message;
     for (;;) {
-      await this.#mirrored();
+      await this.#peerChangesApplied();
       if (this.isChangedSince(topicName, sinceMs)) return;
-      this.#writeNow(this.#deferred.take(topicName));
-      if (this.#changes.has(topicName)) {
+      this.#writeDeferred(this.#deferred.take(topicName));
+      if (this.#writesByTopic.has(topicName)) {
         await this.settled(); // check again after the topic's pending writes
         continue;
       }
-      const isFull = this.admits(message) === 'full'; // admits() counts it
-      if (isFull && !this.#hasOrAwaits(topicName)) return;
+      const isFull = !this.admits(message); // admits() counts it
+      if (isFull && !this.#hasMessageOrWrite(topicName)) return;
       const change = isFull ? this.#evictionBy(message) : this.#changeBy(message); // see removeOlder()
-      if ((await this.#changeNext([change])) === 'stored') return;
+      if ((await this.#writeIfCurrent([change])) === 'stored') return;
     }
   }
 
   /** Writes the changes only if the trie contains all changes made by peers. Errors: StorageError. */
-  async #changeNext(changes: readonly Change[]): Promise<'stored' | 'overtaken'> {
+  async #writeIfCurrent(changes: readonly Change[]): Promise<'stored' | 'overtaken'> {
     if (this.#shard.isShared) return await this.#shard.appendNext(changes.map(recordOf));
-    await Promise.all(changes.map((change) => this.#change(change)));
+    await Promise.all(changes.map((change) => this.#write(change)));
     return 'stored';
   }
 
-  /** Retains a message in memory only, until the process exits or show() is called with an empty payload. */
-  show(message: Message): void {
+  /** Retains a message in memory only, until the process exits or retainInMemory() is called with an empty payload. */
+  retainInMemory(message: Message): void {
     const { topicName } = message;
     if (message.payload.length === 0) {
-      this.#mirror(topicName, undefined);
-      this.#shown.delete(topicName);
+      this.#apply(topicName, undefined);
+      this.#memoryOnlyTopics.delete(topicName);
       return;
     }
-    if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // frees the stored message's quota
-    this.#shown.add(topicName);
-    this.#mirror(topicName, encodeStoredMessage(message));
-    assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
+    if (!this.#memoryOnlyTopics.has(topicName)) this.#apply(topicName, undefined); // frees the stored message's quota
+    this.#memoryOnlyTopics.add(topicName);
+    this.#apply(topicName, encodeStoredMessage(message));
+    assert(this.#memoryOnlyTopics.size <= this.#trie.size, 'visible messages must be in the trie');
   }
 
   /**
@@ -459,44 +463,44 @@ export class RetainedStore {
   expiryOf(message: StoredMessage): number {
     const { expiresAtMs = Number.POSITIVE_INFINITY, publishedAtMs } = message;
     const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
-    const isAgeless = ageMsMax === 0 || this.#shown.has(message.topicName) || isPresence(message);
+    const isAgeless = ageMsMax === 0 || this.#memoryOnlyTopics.has(message.topicName) || isPresence(message);
     const endMs = isAgeless ? expiresAtMs : Math.min(expiresAtMs, publishedAtMs + ageMsMax);
     return Number.isFinite(endMs) ? endMs - publishedAtMs + rebased(this.#deps.clock, publishedAtMs) : endMs;
   }
 
   onMaxAgeChanged(): void {
-    this.#sweep.expect();
+    this.#sweep.schedule();
   }
 
   /** Removes expired messages, unless they have been replaced. */
   expire(...expired: readonly StoredMessage[]): void {
     for (const message of expired) {
-      if (this.#expired.isFull) {
-        this.#sweep.expect(); // the rest stay retained until a later scan
+      if (this.#tombstones.isFull) {
+        this.#sweep.schedule(); // the rest stay retained until a later scan
         break;
       }
       const removal = this.#expireOne(message);
       // Write no tombstone while a change of the topic is pending, because it would also delete the new message.
-      if (removal !== undefined && !this.#changes.has(removal.topicName)) this.#expired.record(removal);
+      if (removal !== undefined && !this.#writesByTopic.has(removal.topicName)) this.#tombstones.record(removal);
     }
-    this.#expired.write();
+    this.#tombstones.write();
   }
 
   #expireOne(message: StoredMessage): Removal | undefined {
     const { topicName, bytes } = message;
     if (this.bytesOf(topicName) !== bytes) return undefined;
     if (this.#deps.uptime.defers(this.expiryOf(message))) {
-      this.#sweep.expect(); // until then, the message is kept but not delivered
+      this.#sweep.schedule(); // until then, the message is kept but not delivered
       return undefined;
     }
-    this.#writeNow(this.#deferred.take(topicName));
+    this.#writeDeferred(this.#deferred.take(topicName));
     // Use the expiry time rather than the current time, because a message published in between is newer.
     const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
     const removal = { topicName, removedAtMs, origin: originOf(message) };
     this.#removals.record(removal);
-    this.#mirror(topicName, undefined);
-    this.#shown.delete(topicName);
-    assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
+    this.#apply(topicName, undefined);
+    this.#memoryOnlyTopics.delete(topicName);
+    assert(this.#memoryOnlyTopics.size <= this.#trie.size, 'visible messages must be in the trie');
     return removal;
   }
 
@@ -523,7 +527,7 @@ export class RetainedStore {
   }
 
   async #catchUp(): Promise<BarrierOutcome> {
-    const [outcome] = await Promise.all([this.#mirrored(), this.#changes.size > 0 && this.settled()]);
+    const [outcome] = await Promise.all([this.#peerChangesApplied(), this.#writesByTopic.size > 0 && this.settled()]);
     return outcome;
   }
 
@@ -532,7 +536,7 @@ export class RetainedStore {
    * full. Resolves with `some` if messages may be missing. If `begun` has reached all peers, later writes are not awaited.
    */
   async settledSoon(begun?: Promise<BarrierOutcome>): Promise<'all' | 'some'> {
-    if (!this.#shard.isShared && this.#changes.size === 0) return 'all';
+    if (!this.#shard.isShared && this.#writesByTopic.size === 0) return 'all';
     const isKnown = begun?.then((peers) => (peers === 'all' ? peers : this.#catchUp())) ?? this.#catchUp();
     const outcome = await waitAtMost(this.#deps.clock, SUBSCRIBERS_WAIT_MS, isKnown).catch(() => 'late');
     return outcome === 'done' ? 'all' : 'some';
@@ -554,7 +558,7 @@ export class RetainedStore {
     if (this.#state === 'closed') return 'closed';
     try {
       await this.settled();
-      await this.#mirrored();
+      await this.#peerChangesApplied();
       return 'known';
     } catch {
       return this.allKnown(); // storage is unavailable; its callers log that
@@ -565,8 +569,8 @@ export class RetainedStore {
   close(): Promise<void> {
     this.#state = 'closed';
     this.#sweep.close();
-    this.#expired.close();
-    for (const change of this.#deferred.takeAll()) this.#writeNow(change);
+    this.#tombstones.close();
+    for (const change of this.#deferred.takeAll()) this.#writeDeferred(change);
     return this.#shard.stopRetriesAndDrain();
   }
 
@@ -583,12 +587,12 @@ export class RetainedStore {
   /** Returns whether subscribers may have received a newer message than the one in the trie. */
   isBeingReplaced(topicName: string): boolean {
     if (this.#deferred.has(topicName)) return false;
-    return this.#changes.has(topicName) || this.#inTransit.has(topicName);
+    return this.#writesByTopic.has(topicName) || this.#inTransit.has(topicName);
   }
 
   /** Returns who published the newest pending message of the topic, unless a peer may have a newer one. */
   pendingPublisherOf(topicName: string): string | undefined {
-    const bytes = this.#inTransit.has(topicName) ? undefined : this.#changes.get(topicName)?.last.retained;
+    const bytes = this.#inTransit.has(topicName) ? undefined : this.#writesByTopic.get(topicName)?.last.retained;
     return bytes && new StoredMessage(bytes).publisherId;
   }
 
@@ -616,7 +620,7 @@ export class RetainedStore {
   /** Like `changedAtMs()`, but includes pending writes. */
   lastChangeMs(topicName: string): number | undefined {
     if (this.#deferred.has(topicName)) return this.changedAtMs(topicName);
-    return this.#changes.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);
+    return this.#writesByTopic.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);
   }
 
   /** Returns the retained message of the topic. */
@@ -658,26 +662,26 @@ export class RetainedStore {
   }
 
   /** Resolves when the change is stored, or a later change of the topic has superseded it. */
-  #change(change: Change, onOverdue?: () => void): Promise<void> {
+  #write(change: Change, onOverdue?: () => void): Promise<void> {
     const { topicName } = change;
-    this.#writeNow(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
-    const store = storeCallbacksOf(change, onOverdue);
-    this.#repeats.delete(topicName);
-    this.#expired.forget(topicName); // the tombstone would also delete this change
-    const changes = this.#changes.get(topicName);
-    if (changes === undefined) this.#changes.set(topicName, { count: 1, last: store });
+    this.#writeDeferred(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
+    const write = pendingWriteOf(change, onOverdue);
+    this.#retransmissions.delete(topicName);
+    this.#tombstones.forget(topicName); // the tombstone would also delete this change
+    const writes = this.#writesByTopic.get(topicName);
+    if (writes === undefined) this.#writesByTopic.set(topicName, { count: 1, last: write });
     else {
-      changes.count++;
-      changes.last = store;
+      writes.count++;
+      writes.last = write;
     }
-    this.#shard.append(recordOf(change), store);
-    return store.done;
+    this.#shard.append(recordOf(change), write);
+    return write.done;
   }
 
-  #countOut(topicName: string): void {
-    const changes = this.#changes.get(topicName);
-    assert(changes, 'a topic change must end only once');
-    if (--changes.count === 0) this.#changes.delete(topicName);
+  #endWrite(topicName: string): void {
+    const writes = this.#writesByTopic.get(topicName);
+    assert(writes, 'a topic change must end only once');
+    if (--writes.count === 0) this.#writesByTopic.delete(topicName);
   }
 
   /**
@@ -686,51 +690,51 @@ export class RetainedStore {
    * Also, the write may have succeeded after all: compaction keeps only the last record of each topic, so a stored
    * write can look like a failed one.
    */
-  #onFailed(store: StoreCallbacks, error: unknown): void {
-    const { topicName, resolve, reject } = store;
-    const last = this.#changes.get(topicName)?.last;
-    this.#countOut(topicName);
-    if (last === undefined || last === store) reject(error);
+  #onFailed(write: PendingWrite, error: unknown): void {
+    const { topicName, resolve, reject } = write;
+    const last = this.#writesByTopic.get(topicName)?.last;
+    this.#endWrite(topicName);
+    if (last === undefined || last === write) reject(error);
     else resolve(last.done);
   }
 
   #onRecord(record: KeyedRecord): void {
     const { key, payload } = record;
     if (this.#deferred.has(key)) return;
-    if (!this.#changes.has(key)) this.#repeats.delete(key); // a peer made the change
+    if (!this.#writesByTopic.has(key)) this.#retransmissions.delete(key); // a peer made the change
     if (payload.length === 0) this.#removals.record(removalOf(record));
     try {
-      this.#mirrorStored(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
+      this.#applyStored(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
     } catch (error) {
       this.#deps.logger.error({ topic: key, error: errorMessage(error) }, 'a retained message cannot be read; skipped');
     }
-    this.#expired.forget(key);
+    this.#tombstones.forget(key);
     this.#inTransit.onChange(key);
   }
 
   /** Applies a stored change, replacing any memory-only message of the topic. */
-  #mirrorStored(topicName: string, retained: Buffer | undefined): void {
-    if (this.#shown.has(topicName)) {
-      this.#mirror(topicName, undefined);
-      this.#shown.delete(topicName); // deleted last, because the message was not counted in #bytes
+  #applyStored(topicName: string, retained: Buffer | undefined): void {
+    if (this.#memoryOnlyTopics.has(topicName)) {
+      this.#apply(topicName, undefined);
+      this.#memoryOnlyTopics.delete(topicName); // deleted last, because the message was not counted in #bytes
     }
-    this.#mirror(topicName, retained);
+    this.#apply(topicName, retained);
   }
 
-  #mirror(topicName: string, given: Buffer | undefined): void {
+  #apply(topicName: string, given: Buffer | undefined): void {
     const retained = given && (isTight(given) ? given : ownCopy(given)); // a view would pin its whole buffer
     const before = retained === undefined ? this.#trie.delete(topicName) : this.#trie.set(topicName, retained);
     if (retained !== undefined) for (const newMessages of this.#newMessageSets) newMessages.add(retained);
-    if (this.#shown.has(topicName)) return; // exempt from the limits
-    if (before !== undefined) this.#count(topicName, before, -1);
+    if (this.#memoryOnlyTopics.has(topicName)) return; // exempt from the limits
+    if (before !== undefined) this.#updateTotals(topicName, before, -1);
     assert(this.#bytes >= 0, 'retained bytes must not be negative');
     assert(this.#trie.size > 0 || this.#bytes === 0, 'an empty store must have no bytes');
     if (retained === undefined) return;
-    this.#count(topicName, retained, 1);
-    if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.expect();
+    this.#updateTotals(topicName, retained, 1);
+    if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.schedule();
   }
 
-  #count(topicName: string, retained: Buffer, sign: 1 | -1): void {
+  #updateTotals(topicName: string, retained: Buffer, sign: 1 | -1): void {
     const bytes = sign * sizeOf(topicName, retained);
     this.#bytes += bytes;
     if (this.#deps.options.presence !== true || !topicName.startsWith(PRESENCE)) return;
@@ -759,8 +763,8 @@ function recordOf({ topicName, publishedAtMs, retained, origin }: Change): Keyed
   return removalRecord({ topicName, removedAtMs: publishedAtMs, origin });
 }
 
-function storeCallbacksOf(change: Change, onOverdue: StoreCallbacks['onOverdue']): StoreCallbacks {
-  let settle!: Pick<StoreCallbacks, 'resolve' | 'reject'>; // assigned synchronously below
+function pendingWriteOf(change: Change, onOverdue: PendingWrite['onOverdue']): PendingWrite {
+  let settle!: Pick<PendingWrite, 'resolve' | 'reject'>; // assigned synchronously below
   const done = new Promise<void>((resolve, reject) => {
     settle = { resolve, reject };
   });

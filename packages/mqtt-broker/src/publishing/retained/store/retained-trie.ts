@@ -50,16 +50,16 @@ export class RetainedTrie<Value> {
     let node = this.root;
     for (let at = 0; at <= topicName.length; ) {
       const end = endOfLevel(topicName, at);
-      node = node.childOrNew(topicName.slice(at, end));
+      node = node.getOrCreateChild(topicName.slice(at, end));
       at = end + 1;
     }
     const previous = node.value;
     node.value = value;
-    if (previous === undefined) this.#countIn(topicName);
+    if (previous === undefined) this.#incrementCounts(topicName);
     return previous;
   }
 
-  #countIn(topicName: string): void {
+  #incrementCounts(topicName: string): void {
     let node: RetainedNode<Value> | undefined = this.root;
     for (let at = 0; node !== undefined; ) {
       node.topics++;
@@ -101,7 +101,7 @@ export class RetainedTrie<Value> {
 
   /** Starts a match of all topics, including topics that start with `$`. */
   all(): RetainedMatch<Value> {
-    return new RetainedMatch(this.root, [MULTI], 'found');
+    return new RetainedMatch(this.root, [MULTI], { includesDollarTopics: true });
   }
 }
 
@@ -119,14 +119,14 @@ export class RetainedMatch<Value> {
   /** Stack of pending steps. It holds at most one step per level, so the depth of the trie bounds it. */
   readonly #steps: Step<Value>[];
 
-  readonly #dollarTopics: 'hidden' | 'found';
+  readonly #includesDollarTopics: boolean;
   #counted = 0;
 
-  /** `dollarTopics` sets whether a first-level wildcard matches topics that start with `$`. */
-  constructor(root: RetainedNode<Value>, levels: readonly string[], dollarTopics: 'hidden' | 'found' = 'hidden') {
+  /** `includesDollarTopics` sets whether a first-level wildcard matches topics that start with `$`. */
+  constructor(root: RetainedNode<Value>, levels: readonly string[], { includesDollarTopics = false } = {}) {
     this.#root = root;
     this.#levels = levels;
-    this.#dollarTopics = dollarTopics;
+    this.#includesDollarTopics = includesDollarTopics;
     this.#steps = [{ node: root, depth: 0, children: undefined }];
   }
 
@@ -175,7 +175,7 @@ export class RetainedMatch<Value> {
       return;
     }
     // Wildcards do not match a leading `$`. [MQTT-4.7.2-1]
-    if (step.node === this.#root && child.level.startsWith('$') && this.#dollarTopics === 'hidden') return;
+    if (step.node === this.#root && child.level.startsWith('$') && !this.#includesDollarTopics) return;
     this.#enter(child, level === MULTI ? step.depth : step.depth + 1, values);
   }
 
@@ -206,47 +206,47 @@ export class RetainedNode<Value> {
   value: Value | undefined;
   /** Number of topics at and below this node. */
   topics = 0;
-  #only: RetainedNode<Value> | undefined;
-  #many: Map<string, RetainedNode<Value>> | undefined;
+  #onlyChild: RetainedNode<Value> | undefined;
+  #children: Map<string, RetainedNode<Value>> | undefined;
 
   constructor(level: string) {
     this.level = level;
   }
 
   get hasChildren(): boolean {
-    return this.#only !== undefined || this.#many !== undefined;
+    return this.#onlyChild !== undefined || this.#children !== undefined;
   }
 
   child(level: string): RetainedNode<Value> | undefined {
-    if (this.#many !== undefined) return this.#many.get(level);
-    return this.#only?.level === level ? this.#only : undefined;
+    if (this.#children !== undefined) return this.#children.get(level);
+    return this.#onlyChild?.level === level ? this.#onlyChild : undefined;
   }
 
-  childOrNew(level: string): RetainedNode<Value> {
+  getOrCreateChild(level: string): RetainedNode<Value> {
     const known = this.child(level);
     if (known !== undefined) return known;
     const node = new RetainedNode<Value>(level);
-    if (this.#many !== undefined) this.#many.set(level, node);
-    else if (this.#only === undefined) this.#only = node;
+    if (this.#children !== undefined) this.#children.set(level, node);
+    else if (this.#onlyChild === undefined) this.#onlyChild = node;
     else {
-      this.#many = new Map([
-        [this.#only.level, this.#only],
+      this.#children = new Map([
+        [this.#onlyChild.level, this.#onlyChild],
         [level, node],
       ]);
-      this.#only = undefined;
+      this.#onlyChild = undefined;
     }
     return node;
   }
 
   remove(level: string): void {
     assert(this.child(level) !== undefined, 'the child to remove must exist');
-    if (this.#many === undefined) this.#only = undefined;
-    else if (this.#many.delete(level) && this.#many.size === 0) this.#many = undefined;
+    if (this.#children === undefined) this.#onlyChild = undefined;
+    else if (this.#children.delete(level) && this.#children.size === 0) this.#children = undefined;
   }
 
   /** Returns an iterator that remains valid when children are added or removed. */
   children(): IterableIterator<RetainedNode<Value>> {
-    if (this.#many !== undefined) return this.#many.values();
-    return (this.#only === undefined ? [] : [this.#only])[Symbol.iterator]();
+    if (this.#children !== undefined) return this.#children.values();
+    return (this.#onlyChild === undefined ? [] : [this.#onlyChild])[Symbol.iterator]();
   }
 }
