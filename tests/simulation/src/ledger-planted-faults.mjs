@@ -105,7 +105,7 @@ export const LEDGER_PLANTED_FAULTS = [
     from: 9_000_001,
     seconds: 8,
     file: `${BROKER}/share-groups/dispatch/share-backlog.ts`,
-    changes: [['this.queue.takeBack(shard, job);', 'void job;']],
+    changes: [['this.queue.onReturnedByDelegate(shard, job);', 'void job;']],
   },
   {
     name: 'ended-session-stays-counted',

@@ -66,7 +66,7 @@ export const ORDER_PLANTED_FAULTS = [
     violations: [STALE_JOB],
     file: `${BROKER}/share-groups/dispatch/group-queue.ts`,
     changes: [
-      ['takesKey ? key : undefined', '(takesKey && !item.letter ? key : undefined)'],
+      ['blocksKey ? key : undefined', '(blocksKey && !item.letter ? key : undefined)'],
       ['this.#keyOf?.(letter)', 'undefined'],
     ],
   },

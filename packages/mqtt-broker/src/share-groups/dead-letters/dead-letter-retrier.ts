@@ -85,10 +85,10 @@ export class DeadLetterRetrier {
     if (requested === undefined || requested.size === ids.size) return;
     this.#queues.set(group, { ids, settled });
     for (const entry of requested.values()) {
-      if (!queue.acceptsLetters) return;
+      if (!queue.acceptsDeadLetterRetries) return;
       if (ids.has(entry.id) || !topicMatches(filter, entry.topicName)) continue;
       ids.add(entry.id);
-      void queue.retryLetter({ ...entry, read: () => this.#read(entry) }).then((isSettled) => {
+      void queue.retryDeadLetter({ ...entry, read: () => this.#read(entry) }).then((isSettled) => {
         if (!isSettled) return void ids.delete(entry.id);
         settled.push(entry);
         this.#events.onSettled();

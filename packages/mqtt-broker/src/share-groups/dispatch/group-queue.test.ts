@@ -22,7 +22,7 @@ async function groupWithRetries(retries: number, others = 0) {
   const wake = () => queue.dispatchWaiting();
   const source = { name, group, canReread: true, reread, settle, assign: () => {}, moved: () => {}, wake };
   const deps = { clock, logger: { warn }, inboxes, stats: { discards: { record } } };
-  const node = { isPaused: false, heldBytes: 0, scheduled: others };
+  const node = { isPaused: false, bufferedBytes: 0, scheduled: others };
   const queue: GroupQueue = new GroupQueue(source as never, deps as never, node);
   queue.configure({ group: 'g', retryDelayMs: 1000 });
   for (let offset = 0; offset < retries; offset++) queue.offer(message, { shard: 0, offset });
@@ -39,7 +39,11 @@ it.each([
   const { queue, node, warn } = await groupWithRetries(retries, others);
   expect(queue.offer(message, { shard: 0, offset: retries })).toBe(outcome);
   const warnings = outcome === 'refused' ? [expect.stringContaining('starts no new jobs')] : [];
-  expect([queue.warnings, warn.mock.calls.map(([, text]) => text), node.heldBytes]).toEqual([warnings, warnings, 0]);
+  expect([queue.warnings, warn.mock.calls.map(([, text]) => text), node.bufferedBytes]).toEqual([
+    warnings,
+    warnings,
+    0,
+  ]);
   queue.close();
   expect(node.scheduled).toBe(others);
 });

@@ -1,5 +1,17 @@
 // Assigns the messages of one share group to its members, and handles the outcomes. (MQTT5 §4.8.2)
 //
+// Objects:
+//   - The source is the group's ShareBacklog. A message is *assigned* there from when this queue takes it until it is
+//     settled, and holds back the group's cursor meanwhile. The exception is a QoS 2 message that is *transferred*: a
+//     persistent session has recorded it in the session log.
+//   - An `item` is a GroupMessage: one message, with its state and its failures. In a declared queue it is a *job*.
+//   - A waiting item is *buffered* if its payload is in memory, or *unloaded* if it will be read again from storage. An
+//     *unlogged* message is not in the log, so it cannot be unloaded.
+//   - A *key* is what a hash strategy orders by: the topic or the publisher.
+//   - An *adopted* job is one that a member got from the previous coordinator (inherited-job.ts).
+//   - A stored dead letter can return to the queue: with its payload through resend(), or unloaded through
+//     retryDeadLetter().
+//
 // Each message is in one of five states (group-message.ts). The usual path is the first line:
 //
 //   available → acquired → settled
@@ -7,8 +19,8 @@
 //               acquired → delayed → available   it has failed, and is retried
 //               acquired → archiving → settled   it is given up, and becomes a dead letter
 //
-// Only #move() changes the state. A message has a member exactly while it is acquired, and is offered to no other.
-//
+// Invariants:
+//   - Only #move() changes the state. A message has a member exactly while it is acquired, and is offered to no other.
 //   - Members that are offline, have a full send window or are at `max_inflight` are skipped. With a hash strategy, a
 //     message waits for its member instead (key-order.ts).
 //   - If a member disconnects, its QoS 1 messages go to another member. Its QoS 2 messages stay with it [MQTT-4.8.2-4]
@@ -105,8 +117,8 @@ interface GivenUpMessage {
 export interface NodeQueueState {
   /** Set for good when the broker stops. Outcomes are still handled, but nothing is sent. */
   isPaused: boolean;
-  /** The sum of the groups' held bytes. */
-  heldBytes: number;
+  /** The sum of the groups' buffered bytes. */
+  bufferedBytes: number;
   /** The number of messages in the groups' retry schedules, and of their waiting dead letters. */
   scheduled: number;
 }
@@ -133,12 +145,12 @@ interface QueueSource {
 }
 
 /** Bounds the messages that wait with their payload. Further messages stay in the backlog. */
-const HELD_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
+const BUFFERED_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
 
 /** At the node's limit, a group takes no new messages, unless it has fewer than `reserved` in its own schedule. */
 const SCHEDULED_MAX = { node: 250_000, reserved: 100 };
 /** Further retried dead letters wait in storage, so that one queue cannot fill the node's schedule with them. */
-const RETRIED_LETTERS_MAX = 100_000;
+const RETRIED_DEAD_LETTERS_MAX = 100_000;
 /** The delay of a dead letter that no member of a declared queue may read. */
 const UNREADABLE_RETRY_MS = 5_000;
 /** The delay of a handler's job whose dead letter was refused. */
@@ -186,24 +198,24 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
    * Without keys: the `available` messages, which members have returned or whose delay has ended. A new message never
    * waits here; it is refused, and stays in the backlog. So the members' send windows bound this queue.
    */
-  readonly #returned = new BoundedQueue<GroupMessage>(Number.MAX_SAFE_INTEGER);
+  readonly #redeliveries = new BoundedQueue<GroupMessage>(Number.MAX_SAFE_INTEGER);
   /**
    * The number of `acquired` messages of each member. Unlike the member's own count, it leaves out other groups, and
    * includes messages that wait in its inbox or in the crash guard.
    */
-  readonly #acquired = new WeakMap<GroupMember, number>();
-  /** The sum of `#acquired`, including members that have left. */
-  #running = 0;
+  readonly #acquiredByMember = new WeakMap<GroupMember, number>();
+  /** The sum of `#acquiredByMember`, including members that have left. */
+  #acquiredTotal = 0;
   /** The `delayed` messages. */
   readonly #schedule: RetrySchedule;
   /** Those of them that keep their payload, because they cannot be read again. */
   readonly #delayedInMemory = new Set<GroupMessage>();
   /** The number of `archiving` messages whose dead letters are being stored. */
-  #archiving = 0;
+  #deadLetterWrites = 0;
   /** The other `archiving` messages. */
-  readonly #deadLetters: WaitingDeadLetters;
-  /** What counts towards HELD_MAX: the messages that wait in `#keys`, `#delayedInMemory`, and those of `#archiving`. */
-  readonly #held = { messages: 0, bytes: 0 };
+  readonly #waitingDeadLetters: WaitingDeadLetters;
+  /** What counts towards BUFFERED_MAX: the messages waiting in `#keys`, `#delayedInMemory` and `#deadLetterWrites`. */
+  readonly #buffered = { messages: 0, bytes: 0 };
   /** The resent dead letters in any state, each with the callback of its resend(). */
   #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
   /** Set by resume(). They are not assigned, because the backlog still has them. */
@@ -215,16 +227,16 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   #sequence = 0;
   /** The message that is being offered, which has not waited for its key. */
   #offered: GroupMessage | undefined;
-  /** False from the release of a retry until a new message has had its chance, so that neither starves the other. */
+  /** False from the dispatch of a retry until a new message has had its chance, so that neither starves the other. */
   #isRetryTurn = true;
   /** Whether keys may belong to other members now. Rerouting visits every key, so it waits for the next dispatch. */
   #mustReroute = false;
   /** Whether a wake-up is scheduled. One serves all changes of an event-loop iteration. */
-  #isWaking = false;
+  #isWakeScheduled = false;
   /** Once set, nothing is queued. Unsettled messages stay assigned, so the final cursor does not pass them. */
   #isClosed = false;
   readonly #canTake = (member: GroupMember): boolean =>
-    !this.#isFull(member) && !this.#isUnguarded(member) && this.#deps.inboxes.canTake(member);
+    !this.#isAtInflightMax(member) && !this.#isWorkerOnDelegate(member) && this.#deps.inboxes.canTake(member);
 
   constructor(source: QueueSource, deps: GroupQueueDeps, node: NodeQueueState) {
     this.#source = source;
@@ -241,7 +253,11 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       wake: () => source.wake(),
       wakeSoon: () => this.#wakeSoon(),
     });
-    this.#deadLetters = new WaitingDeadLetters({ clock, node, attempt: (letter) => this.#archiveAgain(letter) });
+    this.#waitingDeadLetters = new WaitingDeadLetters({
+      clock,
+      node,
+      attempt: (letter) => this.#storeDeadLetterAgain(letter),
+    });
   }
 
   // Configuration and closing.
@@ -276,14 +292,14 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
         memberFor: ({ message }) => this.#memberFor(message),
         isUndeliverable: ({ message }) => this.#eligibility.whyUndeliverable(message) !== undefined,
         send: (item, member) => this.#sendKeyed(item, member),
-        onWaiting: (item, change) => this.#hold(item, change),
+        onWaiting: (item, change) => this.#countBuffered(item, change),
       });
     for (const item of waiting) this.#requeue(item);
   }
 
   #takeWaiting(): GroupMessage[] {
     const items = this.#keys?.clear() ?? [];
-    for (let item = this.#returned.shift(); item !== undefined; item = this.#returned.shift()) items.push(item);
+    for (let item = this.#redeliveries.shift(); item !== undefined; item = this.#redeliveries.shift()) items.push(item);
     return items;
   }
 
@@ -305,8 +321,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   close(): void {
     this.#isClosed = true;
     this.#schedule.close();
-    void this.#archiveAfterEnd(this.#deadLetters.close());
-    for (const item of this.#delayedInMemory) this.#hold(item, -1);
+    void this.#storeDeadLettersAfterClose(this.#waitingDeadLetters.close());
+    for (const item of this.#delayedInMemory) this.#countBuffered(item, -1);
     this.#delayedInMemory.clear();
     this.#takeWaiting();
     for (const resolve of this.#resends?.values() ?? []) resolve(false);
@@ -319,14 +335,15 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     assert((state === 'acquired') === (member !== undefined), 'exactly an acquired message must have a member', state);
     item.transitionTo(state);
     const holder = member ?? item.member;
-    if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
-    if (holder !== undefined) this.#running += member ? 1 : -1;
-    assert(this.#running >= 0, 'a message must leave its member only once');
+    if (holder !== undefined)
+      this.#acquiredByMember.set(holder, (this.#acquiredByMember.get(holder) ?? 0) + (member ? 1 : -1));
+    if (holder !== undefined) this.#acquiredTotal += member ? 1 : -1;
+    assert(this.#acquiredTotal >= 0, 'a message must leave its member only once');
     if (item.member?.worker !== undefined) this.#deps.crashGuard.onEnded(item);
     item.member = member;
   }
 
-  #release(item: GroupMessage): void {
+  #makeAvailable(item: GroupMessage): void {
     if (this.#returnToCoordinator(item, { state: 'waiting', delayMs: 0 })) return;
     this.#move(item, 'available');
     this.#requeue(item);
@@ -336,13 +353,13 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   #requeue(item: GroupMessage): void {
     if (this.#isClosed) return;
     if (item.message.publishedAtMs === 0) item.message.stamp(this.#deps.clock.wallTime());
-    if (this.#keys === undefined) this.#returned.push(item);
+    if (this.#keys === undefined) this.#redeliveries.push(item);
     else this.#keys.returned(item);
     this.#mustReroute = true;
     this.#wakeSoon(); // after the member has returned all its messages
   }
 
-  #finish(item: GroupMessage): void {
+  #settle(item: GroupMessage): void {
     this.#move(item, 'settled');
     if (((item.at ?? item.letter) !== undefined || item.message.qos > 0) && !item.isTransferred) this.transferred(item);
     this.history.onSettled(item);
@@ -353,10 +370,10 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   #wakeSoon(): void {
-    if (this.#isWaking) return;
-    this.#isWaking = true;
+    if (this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
     this.#deps.clock.setImmediate(() => {
-      this.#isWaking = false;
+      this.#isWakeScheduled = false;
       if (!this.#isClosed) this.#source.wake();
     });
   }
@@ -365,24 +382,26 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** Offers the next QoS 1 or 2 message. A message that is dropped counts as taken. */
   offer(message: OutgoingMessage, at: StoredAt | undefined): 'taken' | 'refused' {
-    if (this.#node.isPaused || this.#isClosed || this.#returned.length > 0) return 'refused';
-    const outcome = this.#admits(at) ? this.#take(new GroupMessage(message, at, this.#sequence++, this)) : 'refused';
+    if (this.#node.isPaused || this.#isClosed || this.#redeliveries.length > 0) return 'refused';
+    const outcome = this.#acceptsNewMessage(at)
+      ? this.#take(new GroupMessage(message, at, this.#sequence++, this))
+      : 'refused';
     if (this.hasDelayed && (outcome === 'taken' || this.hasCapacity)) {
       this.#isRetryTurn = true;
-      this.#releaseRetries();
-      if (outcome === 'refused' && this.#canReleaseRetry) this.#wakeSoon(); // no acknowledgement may follow
+      this.#dispatchDueRetries();
+      if (outcome === 'refused' && this.#canDispatchRetry) this.#wakeSoon(); // no acknowledgement may follow
     }
     return outcome;
   }
 
-  #admits(at: StoredAt | undefined): boolean {
+  #acceptsNewMessage(at: StoredAt | undefined): boolean {
     if (this.#isScheduleFull) {
       this.#warnings.logFullSchedule();
       return false;
     }
     if (this.hasDelayed && this.#schedule.isReordering) return false;
     if (this.#keys !== undefined && this.#source.returnJob !== undefined) return false; // the shard is about to go back
-    return this.#archiving + (at === undefined ? this.#delayedInMemory.size : 0) === 0 || this.#canHold(at);
+    return this.#deadLetterWrites + (at === undefined ? this.#delayedInMemory.size : 0) === 0 || this.#canBuffer(at);
   }
 
   #take(item: GroupMessage): 'taken' | 'refused' {
@@ -392,7 +411,9 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (this.#applyRecord(item) === 'handled' || this.#delayIfBlocked(item)) return 'taken';
     this.#offered = item;
     const outcome =
-      this.#keys === undefined ? this.#sendToAny(item) : this.#keys.offer(item, this.#canHold(at) && this.hasCapacity);
+      this.#keys === undefined
+        ? this.#sendToAny(item)
+        : this.#keys.offer(item, this.#canBuffer(at) && this.hasCapacity);
     this.#offered = undefined;
     if (outcome === 'taken') return outcome;
     this.#source.settle(at);
@@ -409,8 +430,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const key = this.#keyOf?.(item.message);
     // A delay would put the job at the head of its key, before an earlier one that is being repeated.
     const mayDelay = key === undefined || (this.#keys?.isSerial && !this.#keys.has(key));
-    if (record.status.state === 'done' && key === undefined) this.#finish(item);
-    else if (record.status.state === 'dead') void this.#deadLetter(item, record.status.failure);
+    if (record.status.state === 'done' && key === undefined) this.#settle(item);
+    else if (record.status.state === 'dead') void this.#moveToDeadLetters(item, record.status.failure);
     else if (delayMs > 0 && mayDelay) this.#delay(item, delayMs);
     else return 'available';
     return 'handled';
@@ -434,20 +455,21 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   // Assigning `available` messages to members.
 
   get hasWaiting(): boolean {
-    return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0 || this.#schedule.hasDue;
+    return this.#redeliveries.length > 0 || (this.#keys?.size ?? 0) > 0 || this.#schedule.hasDue;
   }
 
   get hasCapacity(): boolean {
     return this.#source.group.members.some(({ session }) => this.#canTake(session));
   }
 
-  #isFull(member: GroupMember): boolean {
+  #isAtInflightMax(member: GroupMember): boolean {
     const limit = this.#policy?.inflightMax;
     if (limit === undefined) return false;
-    return (this.#acquired.get(member) ?? 0) >= Math.min(limit, member.worker?.concurrency ?? limit);
+    return (this.#acquiredByMember.get(member) ?? 0) >= Math.min(limit, member.worker?.concurrency ?? limit);
   }
 
-  #isUnguarded(member: GroupMember): boolean {
+  /** A worker of work() needs the crash guard's job records, which only the coordinator writes. */
+  #isWorkerOnDelegate(member: GroupMember): boolean {
     return member.worker !== undefined && this.#source.isDelegate;
   }
 
@@ -455,17 +477,17 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   dispatchWaiting(): 'taken' | 'refused' {
     if (this.#node.isPaused) return 'refused';
     this.#sendAvailable();
-    if (this.hasDelayed) this.#releaseRetries();
-    return this.#returned.length > 0 ? 'refused' : 'taken';
+    if (this.hasDelayed) this.#dispatchDueRetries();
+    return this.#redeliveries.length > 0 ? 'refused' : 'taken';
   }
 
   #sendAvailable(): void {
     if (this.#mustReroute) this.#keys?.reroute();
     this.#mustReroute = false;
     this.#keys?.drain();
-    for (let next = this.#returned.peek(); next !== undefined; next = this.#returned.peek()) {
+    for (let next = this.#redeliveries.peek(); next !== undefined; next = this.#redeliveries.peek()) {
       if (!this.#dropIfExpired(next) && this.#sendToAny(next) === 'refused') return;
-      this.#returned.shift();
+      this.#redeliveries.shift();
     }
   }
 
@@ -506,7 +528,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       check(message, expiryNow(clock, message), stats, shareName(this.#source.name))
     )
       return false;
-    this.#finish(item);
+    this.#settle(item);
     return true;
   }
 
@@ -517,24 +539,26 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (why === 'tooLarge') this.#fail(item, { cause: 'tooLarge' });
     else if (!isRefusedMessage(message.topicName)) this.#discard(item, 'hook');
     else if (this.#isDeclared && message.qos > 0) this.#retry(item, UNREADABLE_RETRY_MS);
-    else this.#finish(item); // it remains a dead letter
+    else this.#settle(item); // it remains a dead letter
     return 'taken';
   }
 
   #send(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
     const { session } = member;
     const isAcknowledged = item.message.qos > 0 && member.qos > 0;
-    const isGuarded = isAcknowledged && session.worker !== undefined;
-    if (isGuarded ? !this.#canTake(session) : isAcknowledged && this.#isFull(session)) return 'refused';
+    const usesCrashGuard = isAcknowledged && session.worker !== undefined;
+    if (usesCrashGuard ? !this.#canTake(session) : isAcknowledged && this.#isAtInflightMax(session)) return 'refused';
     this.#move(item, 'acquired', session); // first, because the offer may settle it
-    if (!isGuarded || this.#deps.crashGuard.admit(item, this) === 'now') return this.#deliver(item, member, isBurst);
+    if (!usesCrashGuard || this.#deps.crashGuard.admit(item, this) === 'now')
+      return this.#deliver(item, member, isBurst);
     item.message.own();
     return 'taken';
   }
 
+  /** Called by the crash guard when a job that it has delayed may go to its worker. */
   start(item: GroupMessage): void {
     const member = this.#isClosed || this.#node.isPaused ? undefined : this.#subscriptionOf(item.member);
-    if (member === undefined) this.#release(item);
+    if (member === undefined) this.#makeAvailable(item);
     else if (this.#dropIfExpired(item, checkArrival)) this.#wakeSoon();
     else if (this.#deliver(item, member, false) !== 'taken') this.#requeue(item);
   }
@@ -558,7 +582,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       queue: at !== undefined || !this.unlogged.has(message) ? this.#monitoring?.group : undefined,
     });
     if (outcome !== 'taken') this.#move(item, 'available');
-    else if (sentQoS === 0) this.#finish(item);
+    else if (sentQoS === 0) this.#settle(item);
     if (outcome === 'taken' || outcome === 'refused') return outcome;
     this.#eligibility.exclude(message, session.clientId, outcome);
     return 'excluded';
@@ -572,8 +596,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2 && !jobId)) return this.#monitoring;
     const { failures, batchMax } = history;
     const monitoring = { ...this.#monitoring, failures, jobId, addsProperties };
-    const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
-    if (isGuarded || this.#policy?.deliveriesMax === undefined) return monitoring;
+    const usesCrashGuard = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
+    if (usesCrashGuard || this.#policy?.deliveriesMax === undefined) return monitoring;
     const isolationMs = batchMax && (history.isolationMs || ISOLATION.firstMs);
     return { ...monitoring, batchMax, isolationMs, group: qos === 2 ? this.#source.name : monitoring.group };
   }
@@ -583,23 +607,25 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   settled(item: GroupMessage, undelivered: Undelivered | undefined): void {
     if (undelivered === undefined) {
       this.acknowledged++;
-      this.#finish(item);
+      this.#settle(item);
     } else if (undelivered.cause === 'expired') this.#discard(item, 'expired');
     else this.#fail(item, undelivered);
   }
 
   returned(item: GroupMessage, loss: ConnectionLoss | undefined): void {
     if (loss?.cause === 'crashed') this.#deps.crashGuard.onCrash();
-    if (item.isTransferred) this.#finish(item);
-    else if (loss === undefined || (loss.cause === 'crashed' && !this.history.isStarted(item))) this.#release(item);
+    if (item.isTransferred) this.#settle(item);
+    else if (loss === undefined || (loss.cause === 'crashed' && !this.history.isStarted(item)))
+      this.#makeAvailable(item);
     else this.#fail(item, loss);
   }
 
   excluded(item: GroupMessage, clientId: string, why: Exclusion): void {
     this.#eligibility.exclude(item.message, clientId, why);
-    if (this.#failIfUndeliverable(item) === 'refused') this.#release(item);
+    if (this.#failIfUndeliverable(item) === 'refused') this.#makeAvailable(item);
   }
 
+  /** Lets the cursor pass the message, because a persistent session has taken it over or it is settled. */
   transferred(item: GroupMessage): void {
     const { at } = item;
     this.#source.settle(at);
@@ -616,21 +642,22 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (mustSave && verdict.next === 'retry') this.history.save(item, waitingAfter(failure, verdict.delayMs));
     // The cursor has passed a transferred message, so a crash would lose its retry.
     if (verdict.next === 'retry' && !item.isTransferred) this.#retry(item, verdict.delayMs);
-    else if (this.#policy?.deliveriesMax !== undefined || isOfHandler(failure)) void this.#deadLetter(item, failure);
-    else this.#discardOrRelease(item, failure);
+    else if (this.#policy?.deliveriesMax !== undefined || isOfHandler(failure))
+      void this.#moveToDeadLetters(item, failure);
+    else this.#discardOrRedeliver(item, failure);
   }
 
   /** Handles a message that is given up by a group without dead letters. */
-  #discardOrRelease(item: GroupMessage, { cause }: Failure): void {
+  #discardOrRedeliver(item: GroupMessage, { cause }: Failure): void {
     const discardedAs = DISCARDED_AS[cause];
-    if (discardedAs === undefined) this.#release(item);
+    if (discardedAs === undefined) this.#makeAvailable(item);
     else this.#discard(item, discardedAs);
   }
 
   #discard(item: GroupMessage, cause: DiscardCause): void {
     // The backlog was counted with this message, or its successor has it.
     if (this.#isClosed && !item.isTransferred) {
-      this.#release(item);
+      this.#makeAvailable(item);
       return;
     }
     const { stats } = this.#deps;
@@ -638,7 +665,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (cause === 'tooLarge') stats.drop(cause, { client: queue, topic: item.message.topicName }); // [MQTT-3.1.2-25]
     if (item.message.qos > 0)
       stats.discards.record({ queue, cause, ...(cause === 'tooLarge' && { details: TOO_LARGE }) });
-    this.#finish(item);
+    this.#settle(item);
   }
 
   // Retries: the `delayed` messages.
@@ -650,13 +677,13 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   get #isScheduleFull(): boolean {
     return (
       this.#node.scheduled >= SCHEDULED_MAX.node &&
-      this.#schedule.size + this.#deadLetters.size >= SCHEDULED_MAX.reserved
+      this.#schedule.size + this.#waitingDeadLetters.size >= SCHEDULED_MAX.reserved
     );
   }
 
   #retry(item: GroupMessage, delayMs: number): void {
     if (delayMs === 0 || this.#isClosed) {
-      this.#release(item);
+      this.#makeAvailable(item);
       return;
     }
     this.#markDelayed(item, delayMs);
@@ -681,19 +708,19 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     item.dueMs = this.#deps.clock.now() + delayMs;
   }
 
-  /** The message takes its key along. A key with several messages in flight stays in `#keys`, which blocks it. */
+  /** The schedule then blocks its key. A key with several messages in flight stays in `#keys`, which blocks it. */
   #addToSchedule(item: GroupMessage): void {
     if (this.#isClosed) return;
     const key = this.#keyOf?.(item.message);
-    const takesKey = key !== undefined && (this.#keys?.isSerial || this.#schedule.isBlocked(key));
+    const blocksKey = key !== undefined && (this.#keys?.isSerial || this.#schedule.isBlocked(key));
     this.#eligibility.forget(item.message); // the members may reconnect with other limits
     if (item.letter !== undefined || (item.at !== undefined && this.#source.canReread)) item.unload();
     else {
       this.#delayedInMemory.add(item);
-      this.#hold(item, 1);
+      this.#countBuffered(item, 1);
     }
-    this.#schedule.add(item, takesKey ? key : undefined);
-    const followers = (takesKey && this.#keys?.evict(item)) || [];
+    this.#schedule.add(item, blocksKey ? key : undefined);
+    const followers = (blocksKey && this.#keys?.evict(item)) || [];
     for (const follower of followers) this.#delay(follower, 0);
     if (followers.length > 0) this.#wakeSoon();
   }
@@ -721,25 +748,25 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       this.history.onReloaded(item);
       return 'loaded';
     }
-    this.#finish(item);
+    this.#settle(item);
     return 'gone';
   }
 
-  get #canReleaseRetry(): boolean {
-    if (!this.#schedule.hasReady || this.#returned.length > 0 || !this.hasCapacity) return false;
+  get #canDispatchRetry(): boolean {
+    if (!this.#schedule.hasReady || this.#redeliveries.length > 0 || !this.hasCapacity) return false;
     // With keys, a retry may have to wait for its member although another has capacity.
-    return this.#keys?.isSerial !== true || this.#keys.size === 0 || this.#isWithinHeldMax;
+    return this.#keys?.isSerial !== true || this.#keys.size === 0 || this.#isWithinBufferedMax;
   }
 
-  #releaseRetries(): void {
-    while (this.#canReleaseRetry && (this.#isRetryTurn || !this.#source.hasUnoffered || this.#isScheduleFull)) {
+  #dispatchDueRetries(): void {
+    while (this.#canDispatchRetry && (this.#isRetryTurn || !this.#source.hasUnoffered || this.#isScheduleFull)) {
       const item = this.#schedule.shift();
       assert(item !== undefined, 'a ready retry must be available');
       this.#isRetryTurn = false;
-      if (this.#delayedInMemory.delete(item)) this.#hold(item, -1);
+      if (this.#delayedInMemory.delete(item)) this.#countBuffered(item, -1);
       this.#move(item, 'available');
       const status = item.letter && this.history.find(item)?.status;
-      if (status?.state === 'dead') void this.#deadLetter(item, status.failure);
+      if (status?.state === 'dead') void this.#moveToDeadLetters(item, status.failure);
       else if (item.blockedKey !== undefined && this.#keys !== undefined) this.#keys.offer(item, true);
       else if (!this.#delayIfBlocked(item)) this.#requeue(item);
       this.#sendAvailable();
@@ -749,7 +776,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   // Dead letters: the `archiving` messages.
 
-  async #deadLetter(item: GroupMessage, failure: Failure): Promise<void> {
+  async #moveToDeadLetters(item: GroupMessage, failure: Failure): Promise<void> {
     if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
     this.#move(item, 'archiving');
     this.history.save(item, { state: 'dead', failure });
@@ -757,32 +784,33 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (this.#keys?.settled(item)) this.#wakeSoon();
     const letter = { item, failure, progress: { isAdded: false }, bytes: item.message.heldBytes };
     // Dead letters are stored in order, so one waits behind the others.
-    const mustWait = this.#deadLetters.size > 0 && this.#canUnloadLetter(item) && failure.cause !== 'tooLarge';
-    if (!mustWait && (await this.#archive(letter)) === 'ended') return;
+    const mustWait =
+      this.#waitingDeadLetters.size > 0 && this.#canUnloadDeadLetter(item) && failure.cause !== 'tooLarge';
+    if (!mustWait && (await this.#storeDeadLetter(letter)) === 'ended') return;
     if (mustWait) await Promise.resolve(); // the message may still be being dispatched
     item.unload();
-    if (this.#isClosed) await this.#archiveAfterEnd([letter]);
-    else this.#deadLetters.add(letter);
+    if (this.#isClosed) await this.#storeDeadLettersAfterClose([letter]);
+    else this.#waitingDeadLetters.add(letter);
   }
 
   /** A delegate's assigned message holds back the coordinator's cursor. */
-  #canUnloadLetter({ at, letter, isTransferred }: GroupMessage): boolean {
+  #canUnloadDeadLetter({ at, letter, isTransferred }: GroupMessage): boolean {
     const { canReread, isDelegate } = this.#source;
     return !isTransferred && (letter !== undefined || (at !== undefined && (canReread || isDelegate)));
   }
 
   /** Stores the dead letter of a loaded message. A message that cannot be read again waits here, with its payload. */
-  async #archive({ item, failure, progress }: PendingLetter): Promise<'ended' | 'refused'> {
+  async #storeDeadLetter({ item, failure, progress }: PendingLetter): Promise<'ended' | 'refused'> {
     const { message } = item;
     const { deadLetter, tryDeadLetter } = this.#deps;
-    const mayWait = this.#canUnloadLetter(item);
-    const letter = this.#givenUp(item, message, failure);
-    this.#archiving++;
-    this.#hold(item, 1);
+    const mayWait = this.#canUnloadDeadLetter(item);
+    const letter = this.#deadLetterOf(item, message, failure);
+    this.#deadLetterWrites++;
+    this.#countBuffered(item, 1);
     if (failure.cause === 'tooLarge') await Promise.resolve(); // the message may still be being dispatched
     try {
       await (mayWait ? tryDeadLetter(letter, progress) : deadLetter(letter, progress));
-      this.#finish(item);
+      this.#settle(item);
     } catch (error) {
       // A handler's job needs no delivery limit to become a dead letter.
       const isWanted =
@@ -791,41 +819,41 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
         this.#warnings.onLetterRefused(error);
         return 'refused';
       }
-      if (this.#node.isPaused) this.#release(item);
+      if (this.#node.isPaused) this.#makeAvailable(item);
       else if (isOfHandler(failure)) this.#retry(item, DEAD_LETTER_RETRY_MS);
-      else this.#discardOrRelease(item, failure); // the limit was removed
+      else this.#discardOrRedeliver(item, failure); // the limit was removed
     } finally {
-      this.#archiving--;
-      this.#hold({ message }, -1);
+      this.#deadLetterWrites--;
+      this.#countBuffered({ message }, -1);
       this.#wakeSoon();
     }
     return 'ended';
   }
 
-  #givenUp(item: GroupMessage, message: OutgoingMessage, failure: Failure): GivenUpMessage {
+  #deadLetterOf(item: GroupMessage, message: OutgoingMessage, failure: Failure): GivenUpMessage {
     const { attempts } = item.history;
     const jobId = item.id ?? this.#deps.jobIds.of(message, item.at);
     const isRetried = item.letter !== undefined;
     return { name: this.#source.name, message, reason: describeFailure(failure), attempts, jobId, isRetried };
   }
 
-  async #archiveAgain(letter: PendingLetter): Promise<'ended' | 'refused' | 'unreadable'> {
+  async #storeDeadLetterAgain(letter: PendingLetter): Promise<'ended' | 'refused' | 'unreadable'> {
     const found = await this.#reload(letter.item);
     if (found !== 'loaded') return found === 'gone' ? 'ended' : 'unreadable';
-    const outcome = await this.#archive(letter);
+    const outcome = await this.#storeDeadLetter(letter);
     if (outcome === 'refused') letter.item.unload();
     return outcome;
   }
 
   /** The backlog ends with its group, so as many waiting dead letters as fit into memory move there. */
-  async #archiveAfterEnd(letters: readonly PendingLetter[]): Promise<void> {
-    for (const { item, failure, progress } of letters.slice(0, HELD_MAX.messages)) {
-      if (this.#node.isPaused || !this.#isWithinHeldMax) return;
+  async #storeDeadLettersAfterClose(letters: readonly PendingLetter[]): Promise<void> {
+    for (const { item, failure, progress } of letters.slice(0, BUFFERED_MAX.messages)) {
+      if (this.#node.isPaused || !this.#isWithinBufferedMax) return;
       const message = item.at === undefined || item.isLoaded ? 'absent' : await this.#source.reread(item.at);
       if (typeof message === 'string') continue;
-      this.#hold({ message }, 1);
-      const release = () => this.#hold({ message }, -1);
-      void this.#deps.deadLetter(this.#givenUp(item, message, failure), progress).then(release, release);
+      this.#countBuffered({ message }, 1);
+      const release = () => this.#countBuffered({ message }, -1);
+      void this.#deps.deadLetter(this.#deadLetterOf(item, message, failure), progress).then(release, release);
     }
   }
 
@@ -833,7 +861,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** Whether all messages of resend() are settled or wait for a retry, and there is memory for more. */
   get acceptsResends(): boolean {
-    return this.#isWithinHeldMax && [...(this.#resends?.keys() ?? [])].every(({ state }) => state === 'delayed');
+    return this.#isWithinBufferedMax && [...(this.#resends?.keys() ?? [])].every(({ state }) => state === 'delayed');
   }
 
   /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
@@ -842,36 +870,36 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     message.own();
     this.#source.assign(undefined);
     if (!this.#delayIfBlocked(item)) this.#requeue(item);
-    return this.#outcomeOf(item);
+    return this.#trackResend(item);
   }
 
-  get acceptsLetters(): boolean {
-    return !this.#isScheduleFull && (this.#resends?.size ?? 0) < RETRIED_LETTERS_MAX;
+  get acceptsDeadLetterRetries(): boolean {
+    return !this.#isScheduleFull && (this.#resends?.size ?? 0) < RETRIED_DEAD_LETTERS_MAX;
   }
 
   /** Like resend(), but reads the message only when it is its turn. */
-  retryLetter(letter: StoredLetter): Promise<boolean> {
+  retryDeadLetter(letter: StoredLetter): Promise<boolean> {
     const adopted = this.#adopted?.take(letter.id);
     const item = adopted?.item ?? new GroupMessage(undefined, undefined, this.#sequence++, this);
     item.id = letter.id;
     item.letter = letter;
-    const outcome = this.#outcomeOf(item);
+    const outcome = this.#trackResend(item);
     if (adopted === undefined) {
       this.#repeatAdopted(letter, () => true);
       this.history.onResent(item);
       this.#restoreRetry(item, this.history.find(item), this.#keyOf?.(letter));
     }
-    this.#confirm(adopted);
+    this.#assignAdopted(adopted);
     return outcome;
   }
 
-  #outcomeOf(item: GroupMessage): Promise<boolean> {
+  #trackResend(item: GroupMessage): Promise<boolean> {
     return new Promise((resolve) => {
       this.#resends = (this.#resends ?? new Map()).set(item, resolve);
     });
   }
 
-  get oldestLetter(): StoredLetter | undefined {
+  get oldestRetriedDeadLetter(): StoredLetter | undefined {
     const [item] = this.#resends?.keys() ?? [];
     return item?.letter;
   }
@@ -880,7 +908,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** Whether a successor needs the group's progress for resume(). */
   get hasJobsToResume(): boolean {
-    return this.#isDeclared && (this.hasDelayed || (this.#node.isPaused && this.#running > 0));
+    return this.#isDeclared && (this.hasDelayed || (this.#node.isPaused && this.#acquiredTotal > 0));
   }
 
   /**
@@ -892,7 +920,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const adopted = new AdoptedJobs();
     this.#adopted = adopted;
     for (const job of inherited) {
-      const item = this.#occupy(job);
+      const item = this.#acquireInherited(job);
       // Otherwise the previous coordinator has already handled the outcome.
       const isOpen = item.history.failures <= (job.assignment.monitoring?.failures ?? 0);
       if (isOpen && (item.at === undefined || isUnsettled(item.at)))
@@ -907,12 +935,12 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       if (at !== undefined && isDelayed && !adopted.has(id)) known.push({ id, at, record });
     }
     for (const { id, at, record } of this.#source.claim(known))
-      if (record === undefined) this.#confirm(adopted.take(id));
+      if (record === undefined) this.#assignAdopted(adopted.take(id));
       else this.#restoreRetry(Object.assign(new GroupMessage(undefined, at, this.#sequence++, this), { id }), record);
   }
 
   /** Counts an inherited job against its member and its key, for as long as the member holds it. */
-  #occupy(job: InheritedJob): GroupMessage {
+  #acquireInherited(job: InheritedJob): GroupMessage {
     const { message, at, monitoring } = job.assignment;
     const item = new GroupMessage(message, at, this.#sequence++, this);
     item.id = monitoring?.jobId;
@@ -933,16 +961,16 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   /** Called for each message that the reader reaches. Returns whether it is an adopted job, which needs no offer(). */
-  confirmAdopted(message: OutgoingMessage, at: StoredAt): boolean {
+  assignIfAdopted(message: OutgoingMessage, at: StoredAt): boolean {
     if (!this.#adopted?.size) return false;
     const adopted = this.#adopted.take(this.#deps.jobIds.of(message, at));
     if (adopted === undefined) this.#repeatAdopted(message, ({ item }) => item.at !== undefined);
-    this.#confirm(adopted);
+    this.#assignAdopted(adopted);
     return adopted !== undefined;
   }
 
   /** Lets the outcome of an adopted job count, even if it has arrived already. */
-  #confirm(adopted: AdoptedJob | undefined): void {
+  #assignAdopted(adopted: AdoptedJob | undefined): void {
     if (adopted === undefined) return;
     const { item, job } = adopted;
     this.#source.assign(item.at);
@@ -1011,49 +1039,53 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   /** Continues a job that a delegate has returned. */
-  takeBack(shard: number, { offset, id, record }: ReturnedJob): void {
+  onReturnedByDelegate(shard: number, { offset, id, record }: ReturnedJob): void {
     const item = Object.assign(new GroupMessage(undefined, { shard, offset }, this.#sequence++, this), { id });
     if (this.#isClosed) this.#source.assign(item.at);
     else this.#restoreRetry(item, this.history.receive(id, record));
   }
 
-  // Payloads: held in memory, or only in the log.
+  // Payloads: buffered in memory, or only in the log.
 
-  #canHold(at: StoredAt | undefined): boolean {
-    const { messages, bytes } = this.#held;
+  #canBuffer(at: StoredAt | undefined): boolean {
+    const { messages, bytes } = this.#buffered;
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     if (at === undefined && (messages >= queuedMessagesMax || bytes >= queuedBytesMax)) return false;
-    return this.#isWithinHeldMax;
+    return this.#isWithinBufferedMax;
   }
 
-  get #isWithinHeldMax(): boolean {
-    const { messages, bytes } = this.#held;
-    return messages < HELD_MAX.messages && bytes < HELD_MAX.bytes && this.#node.heldBytes < HELD_MAX.nodeBytes;
+  get #isWithinBufferedMax(): boolean {
+    const { messages, bytes } = this.#buffered;
+    return (
+      messages < BUFFERED_MAX.messages &&
+      bytes < BUFFERED_MAX.bytes &&
+      this.#node.bufferedBytes < BUFFERED_MAX.nodeBytes
+    );
   }
 
-  #hold({ message }: Pick<GroupMessage, 'message'>, change: 1 | -1): void {
+  #countBuffered({ message }: Pick<GroupMessage, 'message'>, change: 1 | -1): void {
     message.own();
     if (message.publishedAtMs === 0) message.stamp(this.#deps.clock.wallTime());
-    this.#held.messages += change;
-    this.#held.bytes += change * message.heldBytes;
-    this.#node.heldBytes += change * message.heldBytes;
+    this.#buffered.messages += change;
+    this.#buffered.bytes += change * message.heldBytes;
+    this.#node.bufferedBytes += change * message.heldBytes;
   }
 
   /** Yields the messages that wait with their payload. */
   *waiting(): Generator<GroupMessage> {
     yield* this.#delayedInMemory;
     yield* this.#keys?.waiting() ?? [];
-    for (let i = 0, item = this.#returned.at(0); item !== undefined; item = this.#returned.at(++i)) yield item;
+    for (let i = 0, item = this.#redeliveries.at(0); item !== undefined; item = this.#redeliveries.at(++i)) yield item;
   }
 
   /** Whether messages wait for a retry or for their dead letter, so that their payloads may be only in the log. */
   get hasUnloaded(): boolean {
-    return this.hasDelayed || this.#deadLetters.size > 0;
+    return this.hasDelayed || this.#waitingDeadLetters.size > 0;
   }
 
   /** Returns the positions of the assigned messages that are only in the log. */
   unloaded(): StoredAt[] {
-    return [...this.#schedule.items(), ...this.#deadLetters.items()].flatMap(({ at, isLoaded }) =>
+    return [...this.#schedule.items(), ...this.#waitingDeadLetters.items()].flatMap(({ at, isLoaded }) =>
       at === undefined || isLoaded ? [] : at,
     );
   }
@@ -1061,19 +1093,20 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** Settles those of them that the log has lost, which frees their keys. */
   dropUnloaded(isDeleted: (at: StoredAt) => boolean): void {
     const isLost = ({ at, isLoaded }: GroupMessage) => at !== undefined && !isLoaded && isDeleted(at);
-    for (const item of [...this.#schedule.remove(isLost), ...this.#deadLetters.remove(isLost)]) this.#finish(item);
+    for (const item of [...this.#schedule.remove(isLost), ...this.#waitingDeadLetters.remove(isLost)])
+      this.#settle(item);
     this.#wakeSoon();
   }
 
   // Status.
 
   get awaitsOutcomes(): boolean {
-    return this.#running + this.#archiving > 0;
+    return this.#acquiredTotal + this.#deadLetterWrites > 0;
   }
 
   /** The messages that members have, that wait for a retry, and that are resent dead letters in any state. */
   get counts(): { readonly running: number; readonly retrying: number; readonly resent: number } {
-    return { running: this.#running, retrying: this.#schedule.retrying, resent: this.#resends?.size ?? 0 };
+    return { running: this.#acquiredTotal, retrying: this.#schedule.retrying, resent: this.#resends?.size ?? 0 };
   }
 
   /** Returns the messages that have failed and wait for their next attempt. */
@@ -1084,11 +1117,11 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   get warnings(): string[] {
     return this.#warnings.list({
       droppedAtQoS0: this.droppedAtQoS0,
-      waitingLetters: this.#deadLetters.size,
+      waitingLetters: this.#waitingDeadLetters.size,
       isScheduleFull: this.#isScheduleFull,
       members: this.#source.group.members.map(({ session }) => session),
       inflightMax: this.#policy?.inflightMax,
-      isAtInflightMax: (member) => this.#isFull(member),
+      isAtInflightMax: (member) => this.#isAtInflightMax(member),
     });
   }
 }

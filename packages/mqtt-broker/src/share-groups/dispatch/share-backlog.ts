@@ -243,7 +243,7 @@ export class ShareBacklog implements CursorOwner {
     const isOpen = isOpenIn(report.progress);
     for (const job of returned)
       if (wasOpen(job.offset) && !isOpen(job.offset) && !this.#assigned.has({ shard, offset: job.offset }))
-        this.queue.takeBack(shard, job);
+        this.queue.onReturnedByDelegate(shard, job);
   }
 
   /** The number of messages that members have got from delegates, as of their last reports. */
@@ -495,7 +495,7 @@ export class ShareBacklog implements CursorOwner {
 
   /** Returns the publish time of the oldest waiting message that is not in the log, or Infinity. */
   oldestInMemoryAtMs(): number {
-    let oldest = this.queue.oldestLetter?.publishedAtMs || Number.POSITIVE_INFINITY;
+    let oldest = this.queue.oldestRetriedDeadLetter?.publishedAtMs || Number.POSITIVE_INFINITY;
     oldest = Math.min(oldest, this.waiting.peek()?.message.publishedAtMs ?? oldest);
     for (const { at, message } of this.queue.waiting())
       if (at === undefined) oldest = Math.min(oldest, message.publishedAtMs);

@@ -39,7 +39,12 @@ export class ShareDispatcher {
   /** Whether this broker is the group coordinator. */
   isCoordinator = true;
   readonly storesAll: boolean;
-  readonly #node = { isPaused: false, heldBytes: 0, scheduled: 0, wake: (backlog: ShareBacklog) => this.wake(backlog) };
+  readonly #node = {
+    isPaused: false,
+    bufferedBytes: 0,
+    scheduled: 0,
+    wake: (backlog: ShareBacklog) => this.wake(backlog),
+  };
 
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
@@ -286,7 +291,7 @@ export class ShareDispatcher {
       offer: (message, at, nowMs) => {
         if (!backlog.isQueued(message, at)) return 'taken';
         if (this.#node.isPaused) return 'refused'; // the final cursor may not include an expiry
-        if (backlog.queue.confirmAdopted(message, at)) return 'taken';
+        if (backlog.queue.assignIfAdopted(message, at)) return 'taken';
         if (checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return backlog.queue.offer(message, at);
         backlog.moved(at.shard); // no acknowledgement may follow
         return 'taken';
