@@ -202,7 +202,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
     changes: [
       [
-        '(await this.#inTurn(name, () => cursors.find(consumer))) ?? since',
+        '(await this.#queueRequest(name, () => cursors.find(consumer))) ?? since',
         '(await cursors.find(consumer).then(() => undefined)) ?? since',
       ],
     ],

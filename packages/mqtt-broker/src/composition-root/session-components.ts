@@ -177,7 +177,7 @@ export function createSessionComponents(
     isClosed: (): boolean => lifecycle.isClosed,
     onLoginChanged: (session, previous) => deletions.onLoginChanged(session, previous),
     onCapacity: (session) => {
-      groupCoordinator.connected(session); // a previously denied topic may now be allowed
+      groupCoordinator.onConsumerChanged(session); // a previously denied topic may now be allowed
       routing.onCapacity(session);
     },
   });

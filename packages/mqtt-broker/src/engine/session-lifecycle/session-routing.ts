@@ -60,21 +60,21 @@ export class SessionRouting {
     assert(session.link !== undefined, 'an online session must have a connection');
     index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
     retainedOnSubscribe.onStarted(session, pendingRetained.onConnected(session));
-    this.#deps.groupCoordinator.connected(session);
+    this.#deps.groupCoordinator.onConsumerChanged(session);
     this.onCapacity(session);
   }
 
   /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
     this.#deps.sequencers.of(session)?.onDisconnected();
-    this.#deps.groupCoordinator.connected(session);
+    this.#deps.groupCoordinator.onConsumerChanged(session);
     this.#deps.inboxes.onDisconnected(session);
   }
 
   /** Called when a worker stops or resumes taking jobs. Those that it has not been sent go back to the queue. */
   onJobsPaused(session: Session): void {
     this.#deps.inboxes.onUnsubscribed(session);
-    this.#deps.groupCoordinator.connected(session);
+    this.#deps.groupCoordinator.onConsumerChanged(session);
     this.onCapacity(session);
   }
 

@@ -2,6 +2,17 @@
 // the messages of all share groups to their members on all brokers, except for the shards that it delegates to its
 // peers (shard-delegation.ts).
 //
+// Every broker has a GroupCoordinator, which reports its *local* members. On the coordinator, it also puts the peers'
+// *remote* members into the subscription index, and loads, stores and deletes the groups' cursors. A string named
+// `consumer` is the consumer group under which a cursor is stored. A member's `age` is `new` if it has just subscribed,
+// and `known` if its subscription existed before.
+//
+// If a group becomes empty but a member may return, its cursor is deleted in steps. review() runs periodically, and
+// takes the last two steps only while all members are known:
+//
+//   #finalCommits → #newlyEmpty → #dueForDeletion → deleted, unless the group needs its cursor again
+//
+// Invariants:
 //   - QoS 1 and 2 messages for groups are stored, so the next coordinator resumes from the groups' cursors. The
 //     publisher's broker forwards QoS 0 messages to the coordinator (cluster-facade.ts).
 //   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
@@ -102,7 +113,7 @@ export interface GroupCoordinatorDeps {
   /** Resolves when this broker has dispatched up to the current log end. Errors: SESSION_ELSEWHERE, StorageError. */
   readonly catchUp: () => Promise<void>;
   /** Called after groups were taken over, because they may have queued messages. */
-  readonly onTaken: () => void;
+  readonly onGroupsResumed: () => void;
   /** Called before a backlog is deleted with its last member. */
   readonly onDeleting: (backlog: ShareBacklog, cause: string) => void;
   /** Called instead if members might have returned, once the backlog between these offsets is given up. */
@@ -137,7 +148,7 @@ interface GroupRestart {
 }
 
 /** A member on this broker. */
-interface OwnMember {
+interface LocalMember {
   readonly membership: GroupMembership;
   readonly subscription: SharedSubscription<Consumer>;
   /** Callbacks to run when the group's cursor is persisted. */
@@ -157,42 +168,43 @@ const DELETE_BATCH_SIZE = 256;
 
 export class GroupCoordinator {
   readonly #deps: GroupCoordinatorDeps;
-  readonly #own = new Map<string, OwnMember>();
+  readonly #localMembers = new Map<string, LocalMember>();
   /** Remote members, by the epoch of their broker. */
-  readonly #remote = new Map<number, RemoteMembers>();
-  /** Groups whose cursor is being read or written. */
-  readonly #taking = new Map<string, Promise<void>>();
+  readonly #remoteMembers = new Map<number, RemoteMembers>();
+  /** The pending read, write or deletion of each group's cursor, by consumer name. */
+  readonly #cursorOperations = new Map<string, Promise<void>>();
   /** Groups that became empty since the last review and still have a stored cursor, by consumer name. */
-  #emptied = new Map<string, GroupName>();
-  #emptiedBefore: ReadonlyMap<string, GroupName> = new Map();
+  #newlyEmpty = new Map<string, GroupName>();
+  /** The groups that were already empty at the last review. The next one deletes their cursors. */
+  #dueForDeletion: ReadonlyMap<string, GroupName> = new Map();
   /** The empty groups whose backlog is neither resumed nor recorded as discarded, by consumer name. */
-  readonly #undecided = new Map<string, Omit<AbandonedBacklog, 'from' | 'inMemory'>>();
+  readonly #awaitingMembers = new Map<string, Omit<AbandonedBacklog, 'from' | 'inMemory'>>();
   readonly #migrating: MigratingMembers;
   /** The remote member that has last left a group, until the next update of limits. */
   #lastLeft: GroupMember | undefined;
   /** The groups without members whose last commit is in flight. */
-  readonly #releasing = new Set<string>();
+  readonly #finalCommits = new Set<string>();
   #reviewedMs = Number.NEGATIVE_INFINITY;
   /** Number of members that are waiting for their group's cursor to be persisted. */
-  #unconfirmed = 0;
+  #membersAwaitingCursor = 0;
   /** The epoch of the coordinator. */
   #coordinatorEpoch: number | undefined;
   /** The epochs of the peers that get copies of the membership updates. */
   #copiedTo: readonly number[] = [];
-  #begin = () => {};
+  #resolveCoordinatingOrClosed = () => {};
   /** Resolves when this broker becomes the coordinator or stops. */
-  readonly #begun = new Promise<void>((resolve) => {
-    this.#begin = resolve;
+  readonly #coordinatingOrClosed = new Promise<void>((resolve) => {
+    this.#resolveCoordinatingOrClosed = resolve;
   });
-  readonly #ended = new AbortController();
+  readonly #closed = new AbortController();
   /** Number of remote members' subscriptions in the index. */
-  foreign = 0;
+  remoteSubscriptionCount = 0;
 
   constructor(deps: GroupCoordinatorDeps) {
     this.#deps = deps;
     this.#migrating = new MigratingMembers(deps.clock);
     deps.shareDispatcher.isCoordinator = false;
-    setMaxListeners(0, this.#ended.signal); // one for each group that waits for its cursor
+    setMaxListeners(0, this.#closed.signal); // one for each group that waits for its cursor
   }
 
   /**
@@ -203,15 +215,19 @@ export class GroupCoordinator {
     const { group, filter } = name;
     const membership = { group, filter, clientId: subscription.session.clientId };
     const key = keyOf(membership);
-    const member: OwnMember = { membership, subscription, waiters: [...(this.#own.get(key)?.waiters ?? [])] };
-    this.#own.set(key, member);
+    const member: LocalMember = {
+      membership,
+      subscription,
+      waiters: [...(this.#localMembers.get(key)?.waiters ?? [])],
+    };
+    this.#localMembers.set(key, member);
     // The member is registered later, by restore() or by the session's next broker.
-    if (this.#coordinatorEpoch === undefined || this.#ended.signal.aborted) return Promise.resolve();
+    if (this.#coordinatorEpoch === undefined || this.#closed.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
       if (this.#coordinatorEpoch === this.#deps.cluster.epoch) this.ensureCursor(name, age).then(resolve, reject);
       else member.waiters.push(resolve);
-      this.#announceMember(member, age);
+      this.#reportMember(member, age);
     }).finally(() => {
       member.refuse = undefined;
     });
@@ -228,15 +244,15 @@ export class GroupCoordinator {
 
   /** Notes why a local member is about to be removed. */
   explainRemoval(membership: GroupMembership, cause: string): void {
-    const member = this.#own.get(keyOf(membership));
+    const member = this.#localMembers.get(keyOf(membership));
     if (member !== undefined) member.removalCause = cause;
   }
 
   left({ group, filter }: GroupName, session: Consumer): void {
     const membership = { group, filter, clientId: session.clientId };
-    const member = this.#own.get(keyOf(membership));
+    const member = this.#localMembers.get(keyOf(membership));
     if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
-    this.#own.delete(keyOf(membership));
+    this.#localMembers.delete(keyOf(membership));
     for (const resolve of member?.waiters ?? []) resolve();
     this.#sendUpdate({ is: 'left', ...membership, cause: member?.removalCause });
     this.#deps.inboxes.onUnsubscribed(session);
@@ -245,7 +261,7 @@ export class GroupCoordinator {
     this.#onMemberRemoved(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
     if (rest !== undefined && this.#deps.shareDispatcher.isCoordinator)
-      this.#dropCursor(this.#deps.shareDispatcher.backlogOf(rest));
+      this.#deleteCursorIfUnneeded(this.#deps.shareDispatcher.backlogOf(rest));
   }
 
   onQueueRemoved(name: GroupName): void {
@@ -257,31 +273,31 @@ export class GroupCoordinator {
    * forgotten. Rejects if this broker stops first.
    */
   async moveCursor(name: GroupName, choose: (backlog: ShareBacklog) => GroupRestart): Promise<void> {
-    const { shareDispatcher, cursors, delegation, checkpoints, queues, onTaken } = this.#deps;
-    this.#ended.signal.throwIfAborted();
+    const { shareDispatcher, cursors, delegation, checkpoints, queues, onGroupsResumed } = this.#deps;
+    this.#closed.signal.throwIfAborted();
     const old = shareDispatcher.find(name);
     assert(old?.isDurable === true, 'only an existing cursor can be moved');
     cursors.suspend(old);
     await cursors.commit(old); // a commit in flight must not overwrite the new cursor
     const restart = choose(old);
-    const places = [...restart.cursors];
+    const offsets = [...restart.cursors];
     const revoked = delegation.revoke(old);
     shareDispatcher.forget(name);
     cursors.release(old);
     const backlog = shareDispatcher.backlogOf(old.group);
-    checkpoints.scanFrom(places);
-    backlog.becomeDurable(places, restart.settled);
+    checkpoints.scanFrom(offsets);
+    backlog.becomeDurable(offsets, restart.settled);
     backlog.changeId = restart.changeId;
     backlog.isDeleted = queues.deletedFrom(name);
     backlog.queue.restore(restart.unlogged);
     await Promise.all([revoked, this.ensureCursor(name, 'known')]);
-    this.#ended.signal.throwIfAborted();
+    this.#closed.signal.throwIfAborted();
     shareDispatcher.wake(backlog);
-    onTaken();
+    onGroupsResumed();
   }
 
   /** Called when a consumer's channel has opened or is closing, or its permissions have changed. */
-  connected(consumer: Consumer): void {
+  onConsumerChanged(consumer: Consumer): void {
     if (this.#deps.index.groupsOf(consumer) === undefined) return;
     this.#sendUpdate({ is: 'capacity', clientId: consumer.clientId, ...this.#limitsOf(consumer) });
     this.#deps.shareDispatcher.onMemberChanged(consumer);
@@ -302,25 +318,25 @@ export class GroupCoordinator {
       const backlog = shareDispatcher.backlogOf(group);
       // A queue whose creation was interrupted starts at the log end.
       if (index.groupsOf(QUEUE_MEMBER)?.has(group) && (await cursors.find(backlog.consumer)) === undefined) continue;
-      const places = await cursors.read(backlog.consumer, { beginnings: [] });
-      this.#resumeAt(backlog, places);
-      cursors.restored(backlog, places);
+      const offsets = await cursors.read(backlog.consumer, { beginnings: [] });
+      this.#resumeAt(backlog, offsets);
+      cursors.restored(backlog, offsets);
       shareDispatcher.wake(backlog);
     }
     shareDispatcher.isCoordinator = true;
     queues.resume();
   }
 
-  #resumeAt(backlog: ShareBacklog, places: readonly number[]): void {
+  #resumeAt(backlog: ShareBacklog, offsets: readonly number[]): void {
     const { queues, checkpoints, handoverRecord, memoryBacklogs } = this.#deps;
-    this.#undecided.delete(backlog.consumer);
+    this.#awaitingMembers.delete(backlog.consumer);
     backlog.isDeleted = queues.deletedFrom(backlog.name);
     backlog.queue.restore(memoryBacklogs.messagesOf(backlog.name));
-    const { id, stage } = queues.lastChangeOf(backlog.name, places);
-    if (stage === 'passed') checkpoints.restoreGroup(backlog, places);
-    else checkpoints.scanFrom(places);
+    const { id, stage } = queues.lastChangeOf(backlog.name, offsets);
+    if (stage === 'passed') checkpoints.restoreGroup(backlog, offsets);
+    else checkpoints.scanFrom(offsets);
     const isCurrent = stage === 'passed' || handoverRecord.changeIdOf(backlog.name) === id;
-    backlog.becomeDurable(places, isCurrent ? handoverRecord.of(backlog.name) : undefined);
+    backlog.becomeDurable(offsets, isCurrent ? handoverRecord.of(backlog.name) : undefined);
     if (isCurrent || stage !== 'pending') backlog.changeId = id;
     this.#deps.jobs.resume(backlog);
   }
@@ -333,7 +349,9 @@ export class GroupCoordinator {
   /** Returns whether a group may have a stored cursor although it is not among the owners(). */
   isReleased(name: GroupName): boolean {
     const consumer = consumerOfGroup(this.#deps.options.tenant, name);
-    return [this.#releasing, this.#emptied, this.#emptiedBefore, this.#taking].some((groups) => groups.has(consumer));
+    return [this.#finalCommits, this.#newlyEmpty, this.#dueForDeletion, this.#cursorOperations].some((groups) =>
+      groups.has(consumer),
+    );
   }
 
   /**
@@ -345,27 +363,27 @@ export class GroupCoordinator {
     this.#deps.handoverRecord.writeIfDue(this);
     this.#deps.jobs.review(this);
     void this.#deps.memoryBacklogs.saveAll([...this.owners()].filter(({ committedAt }) => committedAt !== undefined));
-    for (const backlog of shareDispatcher.backlogs()) this.#dropCursor(backlog);
-    if (this.#ended.signal.aborted) return; // an abandoned backlog would get no record
+    for (const backlog of shareDispatcher.backlogs()) this.#deleteCursorIfUnneeded(backlog);
+    if (this.#closed.signal.aborted) return; // an abandoned backlog would get no record
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
-    const before = this.#emptiedBefore;
+    const before = this.#dueForDeletion;
     // Delete no cursor while group members may be missing. For example, a joining broker may still adopt the sessions
     // of a former standalone broker.
-    if (!this.isSettled || cluster.listed.some(({ state }) => state === 'joining')) {
-      this.#emptied = new Map([...before, ...this.#emptied]);
-      this.#emptiedBefore = new Map();
+    if (!this.knowsAllMembers || cluster.listed.some(({ state }) => state === 'joining')) {
+      this.#newlyEmpty = new Map([...before, ...this.#newlyEmpty]);
+      this.#dueForDeletion = new Map();
       return;
     }
-    this.#emptiedBefore = this.#emptied;
-    this.#emptied = new Map();
+    this.#dueForDeletion = this.#newlyEmpty;
+    this.#newlyEmpty = new Map();
     let deleted = 0;
     for (const [consumer, name] of before) {
       const group = index.groupOf(name);
       if (group !== undefined && (shareDispatcher.needsCursor(group) || shareDispatcher.backlogOf(group).isDurable))
         continue;
-      if (deleted === DELETE_BATCH_SIZE || this.#taking.has(consumer)) {
-        this.#emptied.set(consumer, name);
+      if (deleted === DELETE_BATCH_SIZE || this.#cursorOperations.has(consumer)) {
+        this.#newlyEmpty.set(consumer, name);
         continue;
       }
       deleted++;
@@ -378,23 +396,23 @@ export class GroupCoordinator {
     const { cluster, shareDispatcher, delegation } = this.#deps;
     delegation.onBrokersChanged();
     this.#deps.forwarded.onBrokersChanged();
-    for (const [epoch, members] of this.#remote) {
+    for (const [epoch, members] of this.#remoteMembers) {
       if (cluster.isListed(epoch)) continue;
       if (members.state !== 'ended') {
         members.end();
         for (const name of members.memberships()) shareDispatcher.find(name)?.queue.onMembersChanged();
-        this.#withdraw(members, { onlyTransient: true });
+        this.#removeRemoteMembers(members, { onlyTransient: true });
       }
       if (cluster.isRemembered(epoch)) continue; // its sessions may not be adopted yet
-      this.#withdraw(members);
-      this.#remote.delete(epoch);
+      this.#removeRemoteMembers(members);
+      this.#remoteMembers.delete(epoch);
     }
-    if (this.#ended.signal.aborted) return;
+    if (this.#closed.signal.aborted) return;
     if (delegation.isEnabled) this.#copyToNewPeers();
     if (this.#coordinatorEpoch === cluster.firstListed) return;
     this.#coordinatorEpoch = cluster.firstListed;
     if (this.#coordinatorEpoch === cluster.epoch) void this.#takeOver();
-    else void this.#announceAll(this.#coordinatorEpoch);
+    else void this.#reportAllMembers(this.#coordinatorEpoch);
   }
 
   /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
@@ -410,7 +428,7 @@ export class GroupCoordinator {
     else {
       assert(type === FrameType.assignmentOutcome, 'unexpected share group frame type', type);
       const { number, outcome } = decodeOutcome(content);
-      const member = this.#remote.get(from.epoch)?.onOutcome(number, outcome);
+      const member = this.#remoteMembers.get(from.epoch)?.onOutcome(number, outcome);
       if (member !== undefined) this.#deps.shareDispatcher.onCapacity(member);
     }
   }
@@ -418,15 +436,16 @@ export class GroupCoordinator {
   /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
   async close(): Promise<void> {
     const { clock, shareDispatcher, delegation, memoryBacklogs } = this.#deps;
-    this.#ended.abort();
+    this.#closed.abort();
     shareDispatcher.pause();
-    this.#begin(); // pending members must not block the shutdown
-    for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
-    for (const members of this.#remote.values()) if (this.#deps.cluster.allSupport('jobState')) members.handOver();
+    this.#resolveCoordinatingOrClosed(); // pending members must not block the shutdown
+    for (const { waiters } of this.#localMembers.values()) for (const resolve of waiters.splice(0)) resolve();
+    for (const members of this.#remoteMembers.values())
+      if (this.#deps.cluster.allSupport('jobState')) members.handOver();
     await delegation.close(this.#awaitAcks());
     await this.#deps.jobs.close();
     // The next coordinator would take a remaining cursor for an abandoned backlog.
-    await waitAtMost(clock, DELETIONS_MS_MAX, Promise.all(this.#taking.values()));
+    await waitAtMost(clock, DELETIONS_MS_MAX, Promise.all(this.#cursorOperations.values()));
     await memoryBacklogs.close([...this.owners()]);
   }
 
@@ -442,9 +461,9 @@ export class GroupCoordinator {
    * Whether all members of all groups are known. A member's session may have migrated to an unreachable peer, which
    * cannot report it.
    */
-  get isSettled(): boolean {
+  get knowsAllMembers(): boolean {
     const { cluster } = this.#deps;
-    const isKnown = (epoch: number) => epoch === cluster.epoch || this.#remote.get(epoch)?.state === 'known';
+    const isKnown = (epoch: number) => epoch === cluster.epoch || this.#remoteMembers.get(epoch)?.state === 'known';
     return cluster.isSettled && cluster.unreachable.length === 0 && cluster.listed.every(({ epoch }) => isKnown(epoch));
   }
 
@@ -453,19 +472,21 @@ export class GroupCoordinator {
    * needs. False during shutdown, when cursors are no longer loaded for new members.
    */
   get hasAllCursors(): boolean {
-    const isOpen = !this.#ended.signal.aborted;
-    return isOpen && this.isSettled && this.#deps.shareDispatcher.isCoordinator && this.#unconfirmed === 0;
+    const isOpen = !this.#closed.signal.aborted;
+    return (
+      isOpen && this.knowsAllMembers && this.#deps.shareDispatcher.isCoordinator && this.#membersAwaitingCursor === 0
+    );
   }
 
   /** Whether a member may return to an empty group, whose backlog then has only its stored cursor. */
   get awaitsMembers(): boolean {
-    return this.#undecided.size > 0;
+    return this.#awaitingMembers.size > 0;
   }
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
   async #takeOver(): Promise<void> {
     const { clock, logger, cluster, shareDispatcher, catchUp, queues, jobs, forwarded } = this.#deps;
-    const { signal } = this.#ended;
+    const { signal } = this.#closed;
     for (const job of forwarded.takeRunning()) jobs.inherit(job);
     const load = async (): Promise<void> => {
       while (cluster.isSettling && !signal.aborted) await pause(clock, RETRY_MS, signal);
@@ -482,9 +503,9 @@ export class GroupCoordinator {
     await retryUntilAborted(load, { clock, delays: RETRY_MS, signal, onRetry });
     if (signal.aborted) return;
     shareDispatcher.isCoordinator = true;
-    this.#begin();
+    this.#resolveCoordinatingOrClosed();
     queues.resume();
-    for (const { membership, waiters } of this.#own.values())
+    for (const { membership, waiters } of this.#localMembers.values())
       void this.ensureCursor(membership, 'known').then(() => {
         for (const resolve of waiters.splice(0)) resolve();
       });
@@ -495,7 +516,7 @@ export class GroupCoordinator {
     const { cluster } = this.#deps;
     return cluster.listed.some(
       ({ epoch, state }) =>
-        epoch !== cluster.epoch && state !== 'joining' && this.#remote.get(epoch)?.state !== 'known',
+        epoch !== cluster.epoch && state !== 'joining' && this.#remoteMembers.get(epoch)?.state !== 'known',
     );
   }
 
@@ -506,29 +527,29 @@ export class GroupCoordinator {
     await memoryBacklogs.load();
     for (const name of await groupNames.read()) {
       const consumer = consumerOfGroup(options.tenant, name);
-      this.#emptied.set(consumer, name);
-      this.#undecided.set(consumer, { to: this.#deps.knownEnds(), cause: undefined });
+      this.#newlyEmpty.set(consumer, name);
+      this.#awaitingMembers.set(consumer, { to: this.#deps.knownEnds(), cause: undefined });
     }
   }
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
   async ensureCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
-    this.#unconfirmed++;
+    this.#membersAwaitingCursor++;
     await this.#resolveCursor(name, age);
-    this.#unconfirmed--;
-    assert(this.#unconfirmed >= 0, 'a member must be confirmed only once');
+    this.#membersAwaitingCursor--;
+    assert(this.#membersAwaitingCursor >= 0, 'a member must be confirmed only once');
   }
 
   /** Determines the group's cursor and stores it. A failed write is retried. */
   async #resolveCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
     const { index, shareDispatcher, cursors, knownEnds } = this.#deps;
-    if (!shareDispatcher.isCoordinator) await this.#begun;
+    if (!shareDispatcher.isCoordinator) await this.#coordinatingOrClosed;
     const group = index.groupOf(name);
     if (group === undefined || !shareDispatcher.isCoordinator) return; // group gone, or broker stopping
     if (!shareDispatcher.needsCursor(group)) return;
     const backlog = shareDispatcher.backlogOf(group);
     const { consumer } = backlog;
-    const earlier = this.#taking.get(consumer);
+    const earlier = this.#cursorOperations.get(consumer);
     if (earlier !== undefined) {
       await earlier;
       await this.#resolveCursor(name, age); // that may have been an earlier group with this name
@@ -536,43 +557,44 @@ export class GroupCoordinator {
     }
     if (cursors.committedOf(backlog) !== undefined) return;
     // A stopping broker cannot record the earlier backlog, so it leaves that cursor to the next coordinator.
-    if (this.#ended.signal.aborted && this.#undecided.has(consumer)) return;
+    if (this.#closed.signal.aborted && this.#awaitingMembers.has(consumer)) return;
     // A group that has only queued in memory so far needs no earlier messages from the log.
-    const isNew = backlog.isDurable || !shareDispatcher.storesAll || (age === 'new' && this.isSettled);
+    const isNew = backlog.isDurable || !shareDispatcher.storesAll || (age === 'new' && this.knowsAllMembers);
     if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
-    await this.#track(consumer, isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age));
+    await this.#trackCursorOperation(consumer, isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age));
   }
 
   /** A group's requests count as those of its first member. All empty groups count as one client. */
-  #inTurn<Result>(name: GroupName, request: () => Promise<Result>): Promise<Result> {
+  #queueRequest<Result>(name: GroupName, request: () => Promise<Result>): Promise<Result> {
     const { clientRequests, index } = this.#deps;
     return clientRequests.run(index.groupOf(name)?.members[0]?.session.clientId ?? '', request);
   }
 
   /** Makes the members that join a group wait for an operation on its cursor. */
-  #track(consumer: string, operation: Promise<void>): Promise<void> {
+  #trackCursorOperation(consumer: string, operation: Promise<void>): Promise<void> {
     const tracked = operation.finally(() => {
-      if (this.#taking.get(consumer) === tracked) this.#taking.delete(consumer);
+      if (this.#cursorOperations.get(consumer) === tracked) this.#cursorOperations.delete(consumer);
     });
-    this.#taking.set(consumer, tracked);
+    this.#cursorOperations.set(consumer, tracked);
     return tracked;
   }
 
   /** Resumes the group from its stored cursor, if it has one. */
   async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
-    const { clock, logger, index, shareDispatcher, cursors, lowWatermarks, ends, knownEnds, onTaken } = this.#deps;
-    const { signal } = this.#ended;
+    const { clock, logger, index, shareDispatcher, cursors, lowWatermarks, ends, knownEnds, onGroupsResumed } =
+      this.#deps;
+    const { signal } = this.#closed;
     const since = age === 'new' ? knownEnds() : ends();
     const resume = async (): Promise<void> => {
-      const places = (await this.#inTurn(name, () => cursors.find(consumer))) ?? since;
-      await lowWatermarks.lowerTo(places);
+      const offsets = (await this.#queueRequest(name, () => cursors.find(consumer))) ?? since;
+      await lowWatermarks.lowerTo(offsets);
       const group = index.groupOf(name); // the members may have changed
       if (group === undefined) return;
       const backlog = shareDispatcher.backlogOf(group);
-      this.#resumeAt(backlog, places);
+      this.#resumeAt(backlog, offsets);
       await this.#commitCursor(backlog);
       shareDispatcher.wake(backlog);
-      onTaken();
+      onGroupsResumed();
     };
     const onRetry = (error: unknown): void =>
       logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot be resumed yet; retrying');
@@ -585,15 +607,15 @@ export class GroupCoordinator {
    */
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, shareDispatcher, cursors, groupNames } = this.#deps;
-    const { signal } = this.#ended;
-    if (this.#undecided.has(backlog.consumer)) {
+    const { signal } = this.#closed;
+    if (this.#awaitingMembers.has(backlog.consumer)) {
       backlog.cursorState = 'suspended'; // a periodic commit would overwrite the cursor from which the count starts
-      await this.#abandon(backlog.consumer, backlog.name);
+      await this.#recordAbandoned(backlog.consumer, backlog.name);
       if (backlog.cursorState === 'suspended') backlog.cursorState = 'kept';
     }
     for (;;) {
       try {
-        await this.#inTurn(backlog.name, async () => {
+        await this.#queueRequest(backlog.name, async () => {
           await groupNames.add(backlog.name);
           await this.#deps.memoryBacklogs.save(backlog);
           await cursors.commitAllShards(backlog);
@@ -605,7 +627,7 @@ export class GroupCoordinator {
       if (!shareDispatcher.needsCursor(backlog.group)) return;
       const error = new StorageError('UNAVAILABLE', 'the cursor of a shared subscription could not be stored');
       for (const { session } of backlog.group.members)
-        this.#own.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
+        this.#localMembers.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
       await pause(clock, RETRY_MS, signal);
     }
   }
@@ -615,29 +637,29 @@ export class GroupCoordinator {
     const backlog = shareDispatcher.find(membership);
     if (backlog !== undefined) this.#migrating.onRemoved(backlog.group, membership.clientId, cause);
     if (backlog?.isDelegate === false && index.groupOf(membership) === undefined) {
-      if (this.#mayResume(backlog)) this.#undecided.set(backlog.consumer, { to: knownEnds(), cause });
+      if (this.#mayMemberReturn(backlog)) this.#awaitingMembers.set(backlog.consumer, { to: knownEnds(), cause });
       else if (cause !== undefined) onDeleting(backlog, cause);
     }
     this.#forgetIfEmpty(membership);
   }
 
   /** Returns whether a member may return to a group that has no known member left. */
-  #mayResume({ isDurable, group }: ShareBacklog): boolean {
-    return isDurable && (!this.isSettled || this.#ended.signal.aborted || this.#migrating.hasAny(group));
+  #mayMemberReturn({ isDurable, group }: ShareBacklog): boolean {
+    return isDurable && (!this.knowsAllMembers || this.#closed.signal.aborted || this.#migrating.hasAny(group));
   }
 
-  /** Records an undecided backlog before its cursor is deleted or replaced. Never rejects. */
-  async #abandon(consumer: string, name: GroupName): Promise<void> {
+  /** Records a backlog that awaited members as discarded, before its cursor is deleted or replaced. Never rejects. */
+  async #recordAbandoned(consumer: string, name: GroupName): Promise<void> {
     const { clock, cursors, memoryBacklogs, onAbandoned } = this.#deps;
-    const undecided = this.#undecided.get(consumer);
-    if (undecided === undefined) return;
-    this.#undecided.delete(consumer);
-    const from = await retryUntilAborted(() => this.#inTurn(name, () => cursors.find(consumer)), {
+    const awaiting = this.#awaitingMembers.get(consumer);
+    if (awaiting === undefined) return;
+    this.#awaitingMembers.delete(consumer);
+    const from = await retryUntilAborted(() => this.#queueRequest(name, () => cursors.find(consumer)), {
       clock,
       delays: RETRY_MS,
-      signal: this.#ended.signal,
+      signal: this.#closed.signal,
     });
-    if (from !== undefined) onAbandoned(name, { ...undecided, from, inMemory: memoryBacklogs.messagesOf(name).length });
+    if (from !== undefined) onAbandoned(name, { ...awaiting, from, inMemory: memoryBacklogs.messagesOf(name).length });
   }
 
   #forgetIfEmpty(name: GroupName): void {
@@ -646,19 +668,23 @@ export class GroupCoordinator {
     backlog?.queue.onMembersChanged();
     if (backlog === undefined || index.groupOf(name) !== undefined) return;
     const { consumer } = backlog;
-    const mayResume = !backlog.isDelegate && this.#mayResume(backlog);
-    if (mayResume) void memoryBacklogs.trySave(backlog);
+    const mayMemberReturn = !backlog.isDelegate && this.#mayMemberReturn(backlog);
+    if (mayMemberReturn) void memoryBacklogs.trySave(backlog);
     const revoked = delegation.revoke(backlog);
     shareDispatcher.forget(name);
     if (backlog.isDelegate || !backlog.isDurable) return;
-    if (!mayResume) {
+    if (!mayMemberReturn) {
       cursors.release(backlog);
-      this.#deleteCursor(consumer, backlog.name, [revoked, this.#taking.get(consumer), cursors.commit(backlog)]);
-    } else if (revoked === undefined) void this.#releaseCursor(backlog);
+      this.#deleteCursor(consumer, backlog.name, [
+        revoked,
+        this.#cursorOperations.get(consumer),
+        cursors.commit(backlog),
+      ]);
+    } else if (revoked === undefined) void this.#commitFinalCursor(backlog);
     else
-      void this.#track(
+      void this.#trackCursorOperation(
         consumer,
-        revoked.then(() => this.#releaseCursor(backlog)),
+        revoked.then(() => this.#commitFinalCursor(backlog)),
       );
   }
 
@@ -666,21 +692,26 @@ export class GroupCoordinator {
    * Commits the cursor of a group that has no known member left. The cursor is not deleted yet, because the last member
    * may have migrated to a peer that has not reported it.
    */
-  async #releaseCursor(backlog: ShareBacklog): Promise<void> {
+  async #commitFinalCursor(backlog: ShareBacklog): Promise<void> {
     const { cursors, groupNames } = this.#deps;
     groupNames.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
-    this.#releasing.add(backlog.consumer);
+    this.#finalCommits.add(backlog.consumer);
     await cursors.commitAllShards(backlog);
-    this.#releasing.delete(backlog.consumer);
+    this.#finalCommits.delete(backlog.consumer);
     cursors.release(backlog);
-    this.#emptied.set(backlog.consumer, backlog.name);
+    this.#newlyEmpty.set(backlog.consumer, backlog.name);
   }
 
   /** Deletes the cursor of a group that no longer needs one, once its members have caught up with the log. */
-  #dropCursor(backlog: ShareBacklog): void {
+  #deleteCursorIfUnneeded(backlog: ShareBacklog): void {
     const { shareDispatcher, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
-    if (!backlog.isDurable || shareDispatcher.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer))
+    if (
+      !backlog.isDurable ||
+      shareDispatcher.needsCursor(group) ||
+      backlog.hasUnread ||
+      this.#cursorOperations.has(consumer)
+    )
       return;
     if (backlog.queue.hasUnloaded) return; // their payloads are only in the log
     backlog.becomeVolatile();
@@ -691,28 +722,28 @@ export class GroupCoordinator {
   /** Deletes a group's cursor after the `earlier` writes. Members that join meanwhile wait for the deletion. */
   #deleteCursor(consumer: string, name: GroupName, earlier: readonly (Promise<unknown> | undefined)[] = []): void {
     const { logger, cursors, groupNames, memoryBacklogs } = this.#deps;
-    const deleting = Promise.all([...earlier, this.#abandon(consumer, name)])
+    const deleting = Promise.all([...earlier, this.#recordAbandoned(consumer, name)])
       .then(() => memoryBacklogs.remove(name))
-      .then(() => this.#inTurn(name, () => cursors.remove(consumer).then(() => groupNames.remove(name))))
+      .then(() => this.#queueRequest(name, () => cursors.remove(consumer).then(() => groupNames.remove(name))))
       .catch((error: unknown) => {
-        this.#emptied.set(consumer, name);
+        this.#newlyEmpty.set(consumer, name);
         const fields = { ...name, error: errorMessage(error) };
         logger.warn(fields, 'the cursor of a share group could not be deleted; retrying');
       });
-    void this.#track(consumer, deleting);
+    void this.#trackCursorOperation(consumer, deleting);
   }
 
   #membersOf(from: PeerConnection): RemoteMembers {
     const { options, cluster } = this.#deps;
     const members =
-      this.#remote.get(from.epoch) ??
+      this.#remoteMembers.get(from.epoch) ??
       new RemoteMembers(
         from,
         options.queuedBytesMax,
         () => cluster.allSupport('deliveryDetails'),
         this.#deps.jobMemory,
       );
-    this.#remote.set(from.epoch, members);
+    this.#remoteMembers.set(from.epoch, members);
     return members;
   }
 
@@ -731,7 +762,7 @@ export class GroupCoordinator {
       if (update.capacity > 0) shareDispatcher.onCapacity(member);
     } else if (update.is === 'left') {
       this.#lastLeft = members.get(update.clientId);
-      this.#remove(members, update, update.cause);
+      this.#removeRemoteMember(members, update, update.cause);
     } else {
       const { clientId, group, filter, lifetime, age } = update;
       const { qos, retainAsPublished, subscriptionIdentifier } = update;
@@ -739,15 +770,15 @@ export class GroupCoordinator {
       member.connected(update);
       member.groups.set(keyOf(update), { group, filter });
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
-      if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
-      assert(this.foreign <= index.sharedSize, 'remote members must not exceed the total');
+      if (index.addShared({ group, filter }, subscription) === 'added') this.remoteSubscriptionCount++;
+      assert(this.remoteSubscriptionCount <= index.sharedSize, 'remote members must not exceed the total');
       if (age === 'copy') {
         if (!shareDispatcher.isCoordinator) this.joined(update);
         return;
       }
       void this.ensureCursor(update, age).then(() => {
         if (!shareDispatcher.isCoordinator) return;
-        if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
+        if (this.#closed.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
         from.send(FrameType.memberConfirmed, encodeMembership(update));
         this.joined(update);
       });
@@ -763,28 +794,28 @@ export class GroupCoordinator {
     return group !== undefined && cursors.committedOf(shareDispatcher.backlogOf(group)) !== undefined;
   }
 
-  #remove(members: RemoteMembers, membership: GroupMembership, cause?: string): void {
+  #removeRemoteMember(members: RemoteMembers, membership: GroupMembership, cause?: string): void {
     const { group, filter, clientId } = membership;
     const member = members.get(clientId);
     if (member === undefined || !this.#deps.index.removeShared({ group, filter }, member)) return;
-    this.foreign--;
-    assert(this.foreign >= 0, 'a member must leave a group only once');
+    this.remoteSubscriptionCount--;
+    assert(this.remoteSubscriptionCount >= 0, 'a member must leave a group only once');
     member.groups.delete(keyOf(membership));
     members.forget(member);
     this.#onMemberRemoved(membership, cause);
   }
 
-  #withdraw(members: RemoteMembers, { onlyTransient = false } = {}): void {
-    for (const membership of members.memberships({ onlyTransient })) this.#remove(members, membership);
+  #removeRemoteMembers(members: RemoteMembers, { onlyTransient = false } = {}): void {
+    for (const membership of members.memberships({ onlyTransient })) this.#removeRemoteMember(members, membership);
   }
 
   #onConfirmed(membership: GroupMembership): void {
-    for (const resolve of this.#own.get(keyOf(membership))?.waiters.splice(0) ?? []) resolve();
+    for (const resolve of this.#localMembers.get(keyOf(membership))?.waiters.splice(0) ?? []) resolve();
   }
 
-  async #announceAll(coordinatorEpoch: number): Promise<void> {
-    await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) =>
-      this.#announceMember(member, 'known', [coordinatorEpoch]),
+  async #reportAllMembers(coordinatorEpoch: number): Promise<void> {
+    await forEachTimeSliced(this.#deps.clock, this.#localMembers.values(), (member) =>
+      this.#reportMember(member, 'known', [coordinatorEpoch]),
     );
     const peer = this.#deps.cluster.peerOf(coordinatorEpoch);
     if (this.#coordinatorEpoch !== coordinatorEpoch || peer === undefined) return;
@@ -800,10 +831,12 @@ export class GroupCoordinator {
     const added = epochs.filter((epoch) => !this.#copiedTo.includes(epoch));
     this.#copiedTo = epochs;
     if (added.length > 0)
-      void forEachTimeSliced(clock, this.#own.values(), (member) => this.#announceMember(member, 'known', added));
+      void forEachTimeSliced(clock, this.#localMembers.values(), (member) =>
+        this.#reportMember(member, 'known', added),
+      );
   }
 
-  #announceMember({ membership, subscription }: OwnMember, age: 'new' | 'known', to?: readonly number[]): void {
+  #reportMember({ membership, subscription }: LocalMember, age: 'new' | 'known', to?: readonly number[]): void {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
     const { lifetime } = session;
     const terms = { qos, retainAsPublished, subscriptionIdentifier };

@@ -80,7 +80,7 @@ export class WorkerRegistry {
 
   /** Returns the jobs that the worker has not received yet. */
   onLeaving(worker: Consumer): void {
-    this.#deps.groupCoordinator.connected(worker);
+    this.#deps.groupCoordinator.onConsumerChanged(worker);
     this.#deps.inboxes.onDisconnected(worker);
   }
 
