@@ -238,7 +238,8 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   // The operations on dead letters need the current end of their stream.
   const isFilterable = (shard: number) =>
     cluster.listed.length > 1 && streams.covering(GROUP_DEAD_LETTERS)?.shard !== shard;
-  const needsStream = (shard: number) => replays.reads(shard) || consumers.follows(shard) || !isFilterable(shard);
+  const needsStream = (shard: number) =>
+    replays.hasReplaysIn(shard) || consumers.follows(shard) || !isFilterable(shard);
   // The iterators of broker.consume().
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf, isFilterable });
   // Reads streams by offset, as broker.readers.streams.

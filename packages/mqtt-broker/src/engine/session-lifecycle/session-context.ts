@@ -56,7 +56,7 @@ export interface SessionFactoryDeps {
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
   readonly shareDispatcher: Pick<ShareDispatcher, 'deadLetterWriter'>;
-  readonly replays: Pick<ReplaySubscriptions, 'isBefore'>;
+  readonly replays: Pick<ReplaySubscriptions, 'mustReadBefore'>;
   readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
   readonly onFenced: (session: SessionToWrite) => void;
@@ -136,7 +136,7 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
   }
 
   isReplayBefore(at: StoredAt): boolean {
-    return this.#broker.replays.isBefore(this.session, at);
+    return this.#broker.replays.mustReadBefore(this.session, at);
   }
 
   onCapacity(): void {

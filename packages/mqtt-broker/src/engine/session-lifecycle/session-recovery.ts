@@ -120,7 +120,7 @@ export class SessionRecovery {
   ): Promise<void> {
     const { clientId, record } = stored;
     const { checkpoints, cursors, pendingRetained, replays } = this.#deps;
-    const subscriptions = await replays.pinned(clientId, stored.subscriptions);
+    const subscriptions = await replays.pinToShards(clientId, stored.subscriptions);
     const logged = recovered.get(clientId);
     const saved = savedFor(record, logged);
     const resume = checkpoints.resumePoint(checkpoint, stored, raisedTo(saved?.inflight.firstUnread, positions));

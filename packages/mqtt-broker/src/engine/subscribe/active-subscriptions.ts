@@ -246,7 +246,7 @@ export class ActiveSubscriptions {
   /** Starts the deliveries of a replay or a share group, which must follow SUBACK. */
   startDelivery(session: Session, { record }: ActiveSubscription): void {
     const target = session.subscriptions.get(record.topicFilter)?.target;
-    if (target?.kind === 'replay') this.#deps.replays.granted(session, record, this.#deps.onRestarted);
+    if (target?.kind === 'replay') this.#deps.replays.startDelivery(session, record, this.#deps.onRestarted);
     if (target?.kind === 'shared') this.#deps.groupCoordinator.joined(target);
   }
 

@@ -31,7 +31,7 @@ interface SubscriptionGranterDeps {
   readonly retained: Pick<RetainedStore, 'mayMatch'>;
   readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
   readonly remoteWorkers: Pick<RemoteWorkers, 'admit'>;
-  readonly replays: Pick<ReplaySubscriptions, 'whyInvalid' | 'shardOf' | 'endsBefore'>;
+  readonly replays: Pick<ReplaySubscriptions, 'whyInvalid' | 'shardOf' | 'backlogEndsOnDowngrade'>;
   readonly changedSubscriptions: Pick<ChangedSubscriptions, 'sinceRaised'>;
   /** Returns why the client may not join a share group. Unlike the access rules, that is disclosed to it. */
   readonly whyNotMember: (port: SessionPort, topicFilter: string) => string | undefined;
@@ -145,7 +145,9 @@ export class SubscriptionGranter {
       retainHandling,
       identifier,
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
-      earlier: isPlain ? earlierOf(session, known, qos, replays.endsBefore(session, target.filter, ends)) : undefined,
+      earlier: isPlain
+        ? earlierOf(session, known, qos, replays.backlogEndsOnDowngrade(session, target.filter, ends))
+        : undefined,
       isRetainedOwed: owesRetained || known?.isRetainedOwed === true,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
       requestedFilter,

@@ -174,7 +174,7 @@ export class DeletionRecorder {
 
   /** Drops what the previous replay owed below the new start. A bridge has subscribed to that part as a range. */
   onReplayRestarted(replay: ReplayCursor, { isUpperBound = false } = {}): void {
-    const { session, before, unreadFrom } = replay;
+    const { session, replaced: before, unreadFrom } = replay;
     if (!before || unreadFrom === undefined || !session.durable || clientKind(session.clientId).movesOwnBacklog) return;
     if (session.inflightCount > 0) this.#endedInFlight.set(session, RESTARTED);
     const skipped = new ReplayBacklog(before, this.#deps.log).drop({ kind: 'below', offsets: replay.cursors() });

@@ -29,7 +29,7 @@ export class ReplayBacklog implements Backlog {
     this.name = replay.session.clientId;
     this.#replay = replay;
     // A restart may still fail, so the backlog is that of the replay before it.
-    while (this.#replay.before !== undefined) this.#replay = this.#replay.before;
+    while (this.#replay.replaced !== undefined) this.#replay = this.#replay.replaced;
     this.#deps = deps;
   }
 

@@ -80,9 +80,9 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   /** Whether its backlog is recorded as discarded, because its session is about to end. */
   isDropped = false;
   /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
-  before: ReplayCursor | undefined;
+  replaced: ReplayCursor | undefined;
   /** The offset at which the replay pauses to move to another stream. */
-  leavesAt: number | undefined;
+  switchesStreamAt: number | undefined;
   /** By shard, where the replay resumes when it moves there. A missing entry means offset 0. */
   resumesAt: number[] = [];
   /** Created on the first read. */
@@ -150,7 +150,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
 
   /** Whether it neither reads by itself nor has a reason to pause. */
   get mayFollow(): boolean {
-    const mayPause = (this.until ?? this.leavesAt ?? this.before ?? this.record.shard) !== undefined;
+    const mayPause = (this.until ?? this.switchesStreamAt ?? this.replaced ?? this.record.shard) !== undefined;
     return !mayPause && this.#followed === undefined && this.findPosition === undefined && !this.reader?.isInFlight;
   }
 
@@ -194,7 +194,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   }
 
   /** Whether this is a bounded replay with unsent messages. */
-  get isUnreadRange(): boolean {
+  get isBoundedAndUnfinished(): boolean {
     return this.until !== undefined && (this.position ?? -1) < this.until;
   }
 
@@ -232,9 +232,9 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   }
 
   /** Returns whether it has yet to read the messages before one that the session resends for it. */
-  isBefore({ shard, offset }: StoredAt): boolean {
+  mustReadBefore({ shard, offset }: StoredAt): boolean {
     if (shard !== this.shard || !this.#resentOffsets[shard]?.has(offset)) return false;
-    return (this.position ?? offset) < Math.min(offset, this.leavesAt ?? offset);
+    return (this.position ?? offset) < Math.min(offset, this.switchesStreamAt ?? offset);
   }
 
   wants(message: OutgoingMessage, offset: number): boolean {

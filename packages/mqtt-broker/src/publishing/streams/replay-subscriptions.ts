@@ -2,6 +2,15 @@
 //
 //   $replay/<start>/<topic filter>      replay-position-parser.ts defines <start>
 //
+// Objects:
+//   - A `replay` is the ReplayCursor of one subscription. Its *position* is the next offset to send. Its *cursor* is
+//     the lowest offset that is unsent or unacknowledged.
+//   - A replay gets its messages in one of three ways: live from its shard's ShardReplays, from its own ShardReader, or
+//     from a ReplayScan, which reads the history once for many replays of a session. It *follows* the first or the
+//     last. A *parked* replay lags, and is not visited for each new message (shard-replays.ts).
+//   - The *active* stream of a filter stores its new messages. A *former* stream did so before the streams changed.
+//   - A bridge's replay is *pinned* to one shard, in which its offsets are valid. A *bounded* replay has an end offset.
+//
 // Invariants:
 //   - A replay reads its stream's shard (replay-cursor.ts). A replay that is caught up receives a message in the
 //     event-loop iteration in which it is stored. If the replay lags or its client has no capacity, the message is read
@@ -94,11 +103,11 @@ export class ReplaySubscriptions {
   readonly #byShard = new Map<number, ShardReplays>();
   readonly #wakeups: PacedWakeups<Session>;
   #size = 0;
-  #lastNumbered: { readonly of: OutgoingMessage; readonly numbered: OutgoingMessage } | undefined;
+  #lastWithOffset: { readonly of: OutgoingMessage; readonly withOffset: OutgoingMessage } | undefined;
 
   constructor(deps: ReplaySubscriptionsDeps) {
     this.#deps = deps;
-    this.#wakeups = new PacedWakeups(deps.clock, (session) => this.#pumpLagging(session));
+    this.#wakeups = new PacedWakeups(deps.clock, (session) => this.#wakeLagging(session));
   }
 
   /** The number of replay subscriptions. */
@@ -139,7 +148,7 @@ export class ReplaySubscriptions {
    * The stored cursor identifies that shard. It lists every shard that existed then, but only the replay's own shard
    * can have an offset above 0. Errors: StorageError.
    */
-  async pinned(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
+  async pinToShards(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
     return clientKind(clientId).pinsReplays
       ? await Promise.all(records.map((record) => this.#pin(clientId, record)))
       : records;
@@ -150,12 +159,14 @@ export class ReplaySubscriptions {
     const [, filter] = /^\$replay\/[^/]*\/(.*)$/s.exec(record.topicFilter) ?? [];
     if (filter === undefined || record.shard !== undefined) return record;
     const offsets = await storage.committedOffsets(this.#consumerOf(clientId, record));
-    const known = offsets.map(({ shard }) => ids.indexOf(shard)).filter((shard) => shard > 0);
-    const moved = offsets.find(({ offset }) => offset > 0);
-    const present = streams.covering(filter)?.shard;
-    if (moved === undefined && present !== undefined && known.includes(present)) return record;
-    const shard = moved ? ids.indexOf(moved.shard) : Math.max(...known.filter((one) => !streams.excludes(one, filter)));
-    return shard > 0 && shard !== present ? { ...record, shard } : record;
+    const listedShards = offsets.map(({ shard }) => ids.indexOf(shard)).filter((shard) => shard > 0);
+    const advanced = offsets.find(({ offset }) => offset > 0);
+    const activeShard = streams.covering(filter)?.shard;
+    if (advanced === undefined && activeShard !== undefined && listedShards.includes(activeShard)) return record;
+    const shard = advanced
+      ? ids.indexOf(advanced.shard)
+      : Math.max(...listedShards.filter((one) => !streams.excludes(one, filter)));
+    return shard > 0 && shard !== activeShard ? { ...record, shard } : record;
   }
 
   #consumerOf(clientId: string, { topicFilter }: SubscriptionRecord): string {
@@ -166,7 +177,11 @@ export class ReplaySubscriptions {
    * Returns where the backlog of a plain subscription ends when it is downgraded. That is `ends`, unless a bridge has
    * replaced the subscription with a replay. The replay then delivers the messages from its cursor on.
    */
-  endsBefore(session: Session, filter: string, ends: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+  backlogEndsOnDowngrade(
+    session: Session,
+    filter: string,
+    ends: ReadonlyMap<number, number>,
+  ): ReadonlyMap<number, number> {
     for (const replay of clientKind(session.clientId).movesOwnBacklog
       ? (this.#bySession.get(session)?.values() ?? [])
       : [])
@@ -181,9 +196,9 @@ export class ReplaySubscriptions {
   }
 
   /** Returns whether a resend must wait for a replay of the session. A bridge orders its replays itself. */
-  isBefore(session: Session, at: StoredAt): boolean {
+  mustReadBefore(session: Session, at: StoredAt): boolean {
     if (clientKind(session.clientId).ordersOwnMessages || at.offset > this.#deps.endOf(at.shard)) return false;
-    for (const replay of this.#lagging.get(session) ?? []) if (replay.isBefore(at)) return true;
+    for (const replay of this.#lagging.get(session) ?? []) if (replay.mustReadBefore(at)) return true;
     return false;
   }
 
@@ -198,17 +213,17 @@ export class ReplaySubscriptions {
    */
   async begin(session: Session, request: ReplayRequest, how: 'restart' | 'resume'): Promise<void> {
     const { record, filter, start } = request;
-    const known = this.#bySession.get(session)?.get(record.topicFilter);
-    if (known !== undefined && how === 'resume') {
-      await this.#continue(known, record);
+    const existing = this.#bySession.get(session)?.get(record.topicFilter);
+    if (existing !== undefined && how === 'resume') {
+      await this.#resumeExisting(existing, record);
       return;
     }
     const { streams, ids } = this.#deps;
     const shard = this.shardOf(session, request, record) ?? streams.coveringOrThrow(filter).shard;
-    if (known !== undefined) this.#drop(known);
+    if (existing !== undefined) this.#unregister(existing);
     const forgotten = how === 'restart' ? forgetReplayed(session) : undefined;
     const resentOffsets = how === 'resume' ? ids.map((_, n) => session.durable?.resentOffsets(n)) : [];
-    const replay = this.#add(session, {
+    const replay = this.#create(session, {
       record,
       filter,
       shard,
@@ -216,7 +231,7 @@ export class ReplaySubscriptions {
       isAcknowledged: start.isAcknowledged === true,
       until: rangeOf(start)?.until,
     });
-    replay.before = known;
+    replay.replaced = existing;
     if (!clientKind(session.clientId).pinsReplays)
       for (const one of streams.formerOf(filter)) replay.resumesAt[one.shard] = one.end;
     const inflight = how === 'resume' ? session.durable?.resumeReplay(record.number, replay, replay.terms) : undefined;
@@ -231,27 +246,27 @@ export class ReplaySubscriptions {
       replay.findPosition = () => this.#findPosition(replay, start, how);
       throw error;
     } finally {
-      if (how === 'resume') this.#pump(replay); // the client may have connected by now
+      if (how === 'resume') this.#wake(replay); // the client may have connected by now
     }
     if (forgotten && !(await forgotten))
       throw new StorageError('UNAVAILABLE', 'the start of the replay could not be stored');
-    if (how === 'restart') await this.#storeCursor(replay, known);
+    if (how === 'restart') await this.#storeCursor(replay, existing);
   }
 
   /** Continues the replay that belongs to this record. Errors: StorageError. */
-  async #continue(known: ReplayCursor, record: SubscriptionRecord): Promise<void> {
-    let before = known.before;
-    while (before !== undefined && before.record !== record) before = before.before;
-    if (before === undefined) {
-      known.record = record;
-      this.#pump(known);
+  async #resumeExisting(existing: ReplayCursor, record: SubscriptionRecord): Promise<void> {
+    let replaced = existing.replaced;
+    while (replaced !== undefined && replaced.record !== record) replaced = replaced.replaced;
+    if (replaced === undefined) {
+      existing.record = record;
+      this.#wake(existing);
       return;
     }
     // The restart failed, so restore the previous replay. Otherwise every attempt would resend the whole stream.
-    this.#drop(known);
-    this.#enter(before);
-    this.#pump(before);
-    await this.#storeCursor(before, known);
+    this.#unregister(existing);
+    this.#register(replaced);
+    this.#wake(replaced);
+    await this.#storeCursor(replaced, existing);
   }
 
   /**
@@ -277,12 +292,12 @@ export class ReplaySubscriptions {
   }
 
   /** Starts delivery. Called once SUBACK is in the write buffer. `onRestarted` must record what a restart skips. */
-  granted(session: Session, record: SubscriptionRecord, onRestarted: (replay: ReplayCursor) => void): void {
+  startDelivery(session: Session, record: SubscriptionRecord, onRestarted: (replay: ReplayCursor) => void): void {
     const replay = this.#bySession.get(session)?.get(record.topicFilter);
     if (replay?.record !== record) return; // a newer replay awaits its own SUBACK
-    if (replay.before !== undefined) onRestarted(replay);
-    replay.before = undefined;
-    this.#pump(replay);
+    if (replay.replaced !== undefined) onRestarted(replay);
+    replay.replaced = undefined;
+    this.#wake(replay);
   }
 
   /**
@@ -309,25 +324,25 @@ export class ReplaySubscriptions {
     const replays = this.#bySession.get(session);
     if (replays === undefined) return;
     if (replays.size > FEW_REPLAYS) this.#wakeups.wake(session);
-    else for (const replay of replays.values()) this.#pump(replay);
+    else for (const replay of replays.values()) this.#wake(replay);
   }
 
-  *#pumpLagging(session: Session): Generator<void> {
+  *#wakeLagging(session: Session): Generator<void> {
     for (const readers of [this.#lagging.get(session), this.#scans.get(session)?.all])
       for (const one of readers ?? []) {
         const quota = session.durable?.assignmentQuota ?? session.delivery.assignmentCapacity;
         if (session.link === undefined || (quota === 0 && session.subscriptionsAtQoS0 === 0)) return;
         if (one instanceof ReplayScan) one.wake();
-        else this.#pump(one);
+        else this.#wake(one);
         yield;
       }
   }
 
   #trackLag(replay: ReplayCursor): void {
-    const { session, state, position = -1, shard, until, leavesAt } = replay;
+    const { session, state, position = -1, shard, until, switchesStreamAt } = replay;
     const isCaughtUp = replay.followed
       ? replay.unreadUntil === undefined
-      : (until ?? leavesAt) === undefined && position >= this.#deps.endOf(shard);
+      : (until ?? switchesStreamAt) === undefined && position >= this.#deps.endOf(shard);
     const lagging = this.#lagging.get(session);
     if (state === 'ended' || isCaughtUp) lagging?.delete(replay);
     else if (lagging === undefined) this.#lagging.set(session, new Set([replay]));
@@ -348,7 +363,7 @@ export class ReplaySubscriptions {
   /** Releases the replays of a migrating session. The new broker reads their cursors from storage. */
   release(session: Session): void {
     for (const replay of this.allOf(session)) {
-      this.#drop(replay);
+      this.#unregister(replay);
       this.#deps.cursors.release(replay);
     }
   }
@@ -357,7 +372,7 @@ export class ReplaySubscriptions {
   end(session: Session, topicFilter: string): void {
     const replay = this.#bySession.get(session)?.get(topicFilter);
     if (replay === undefined) return;
-    this.#drop(replay);
+    this.#unregister(replay);
     replay.isSuperseded = clientKind(session.clientId).movesOwnBacklog; // a bridge has subscribed to the backlog as a range
     if (session.lifetime === 'transient') return;
     if (session.phase !== 'ended') void forgetReplayed(session);
@@ -366,7 +381,7 @@ export class ReplaySubscriptions {
     });
   }
 
-  reads(shard: number): boolean {
+  hasReplaysIn(shard: number): boolean {
     return this.#byShard.has(shard);
   }
 
@@ -374,16 +389,16 @@ export class ReplaySubscriptions {
   onStored(message: OutgoingMessage, { shard, offset }: StoredAt): void {
     const replays = this.#byShard.get(shard);
     if (replays === undefined) return;
-    const isOver = isExpiredOnArrival(message, expiryNow(this.#deps.clock, message));
+    const isExpired = isExpiredOnArrival(message, expiryNow(this.#deps.clock, message));
     for (const replay of replays.advance(message.topicName, offset)) {
       // An earlier delivery may have changed it.
       if (replay.state === 'ended' || replay.shard !== shard || replay.followed instanceof ReplayScan) continue;
-      if ((replay.until ?? replay.leavesAt) !== undefined) this.#pump(replay);
-      else if (this.#isLive(replay, offset)) this.#deliverLive(replay, message, { offset, isOver });
+      if ((replay.until ?? replay.switchesStreamAt) !== undefined) this.#wake(replay);
+      else if (this.#isLive(replay, offset)) this.#deliverLive(replay, message, { offset, isExpired });
       else if ((replay.position ?? offset) < offset) {
         // The replay lags and will read the message from the log. Wake its reader, which may be idle if no record
         // between its position and this message had a receiver.
-        if (!replay.reader?.isInFlight) this.#pump(replay);
+        if (!replay.reader?.isInFlight) this.#wake(replay);
         if (replay.reader?.isInFlight || !canTake(replay)) replays.park(replay);
       }
       this.#trackLag(replay);
@@ -392,23 +407,23 @@ export class ReplaySubscriptions {
   }
 
   #isLive(replay: ReplayCursor, offset: number): boolean {
-    const { position, reader, before } = replay;
-    return position === offset && !reader?.isReading && before === undefined && !this.#isDeferred(replay);
+    const { position, reader, replaced } = replay;
+    return position === offset && !reader?.isReading && replaced === undefined && !this.#isDeferred(replay);
   }
 
   #deliverLive(
     replay: ReplayCursor,
     message: OutgoingMessage,
-    { offset, isOver }: { readonly offset: number; readonly isOver: boolean },
+    { offset, isExpired }: { readonly offset: number; readonly isExpired: boolean },
   ): void {
     const isWanted = replay.wants(message, offset);
-    if (isOver && message.qos > 0 && isWanted)
+    if (isExpired && message.qos > 0 && isWanted)
       this.#deps.stats.discards.record({
         queue: replay.session.clientId,
         cause: 'expired',
         isExact: !replay.mayRepeat({ shard: replay.shard, offset }),
       });
-    if (isOver || !isWanted || this.#offer(replay, message, offset) === 'taken') replay.moveTo(offset + 1);
+    if (isExpired || !isWanted || this.#offer(replay, message, offset) === 'taken') replay.moveTo(offset + 1);
   }
 
   onStreamsChanged(): void {
@@ -426,25 +441,25 @@ export class ReplaySubscriptions {
   /** Moves a client's replay to the oldest stream with unread messages, once its client has acknowledged the rest. */
   #selectStream(replay: ReplayCursor): void {
     const { streams } = this.#deps;
-    const { filter, position, leavesAt, session, state } = replay;
+    const { filter, position, switchesStreamAt, session, state } = replay;
     if (position === undefined || state === 'ended' || clientKind(session.clientId).pinsReplays) return;
     const cursors = replay.cursors();
     const former = streams.formerOf(filter).find(({ shard, end }) => at(cursors, shard) < end);
     const { shard } = former ?? streams.covering(filter) ?? replay;
-    replay.leavesAt = shard === replay.shard ? former?.end : position;
-    if (replay.leavesAt !== undefined) replay.unfollow();
+    replay.switchesStreamAt = shard === replay.shard ? former?.end : position;
+    if (replay.switchesStreamAt !== undefined) replay.unfollow();
     if (shard !== replay.shard && at(cursors, replay.shard) === position) {
       this.#moveToShard(replay, shard, cursors);
       const start = { kind: 'offset', offset: at(cursors, shard) } as const;
       replay.findPosition = () => this.#findPosition(replay, start, 'move');
-    } else if (leavesAt === undefined) return; // it was not paused, and may still await its SUBACK
-    this.#pump(replay);
+    } else if (switchesStreamAt === undefined) return; // it was not paused, and may still await its SUBACK
+    this.#wake(replay);
   }
 
   #moveToShard(replay: ReplayCursor, shard: number, resumesAt: number[]): void {
-    this.#unlist(replay);
+    this.#removeFromShard(replay);
     Object.assign(replay, { shard, resumesAt, position: undefined });
-    this.#list(replay);
+    this.#addToShard(replay);
   }
 
   close(): void {
@@ -455,7 +470,7 @@ export class ReplaySubscriptions {
       }
   }
 
-  #add(
+  #create(
     session: Session,
     asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'resentOffsets' | 'isAcknowledged' | 'until'>,
   ): ReplayCursor {
@@ -467,12 +482,12 @@ export class ReplaySubscriptions {
       onCommitted: this.#onCommitted,
       onProgress: (replay) => {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, replay.shard);
-        if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);
-        if (replay.leavesAt !== undefined) this.#selectStream(replay);
+        if (replay.until !== undefined && !replay.isBoundedAndUnfinished) this.#onBoundedReplaysChanged(session);
+        if (replay.switchesStreamAt !== undefined) this.#selectStream(replay);
         session.durable?.onReplayMoved();
       },
     });
-    this.#enter(replay);
+    this.#register(replay);
     return replay;
   }
 
@@ -485,7 +500,7 @@ export class ReplaySubscriptions {
     session.replayed.dropBelow({ shard, offset: Math.min(...cursors) });
   };
 
-  #enter(replay: ReplayCursor): void {
+  #register(replay: ReplayCursor): void {
     const { session, record } = replay;
     replay.state = 'open';
     replay.cursorState = 'kept';
@@ -493,26 +508,26 @@ export class ReplaySubscriptions {
     const ofSession = this.#bySession.get(session) ?? new Map<string, ReplayCursor>();
     assert(!ofSession.has(record.topicFilter), 'a subscription must have only one replay');
     this.#bySession.set(session, ofSession.set(record.topicFilter, replay));
-    this.#list(replay);
+    this.#addToShard(replay);
     this.#size++;
     if (replay.until !== undefined && session.durable !== undefined) session.durable.isDeferred = true;
   }
 
-  #list(replay: ReplayCursor): void {
+  #addToShard(replay: ReplayCursor): void {
     const replays = this.#byShard.get(replay.shard) ?? new ShardReplays();
     this.#byShard.set(replay.shard, replays);
     replays.add(replay);
     this.#trackLag(replay);
   }
 
-  #unlist(replay: ReplayCursor): void {
+  #removeFromShard(replay: ReplayCursor): void {
     const replays = this.#byShard.get(replay.shard);
     replays?.delete(replay);
     if (replays?.all.size === 0) this.#byShard.delete(replay.shard);
     this.#lagging.get(replay.session)?.delete(replay);
   }
 
-  #drop(replay: ReplayCursor): void {
+  #unregister(replay: ReplayCursor): void {
     const { session, record } = replay;
     assert(replay.state === 'open', 'a replay must end only once');
     replay.state = 'ended';
@@ -520,10 +535,10 @@ export class ReplaySubscriptions {
     replay.cursorState = 'forgotten'; // a restarted replay reuses the stored cursor
     const ofSession = this.#bySession.get(session);
     if (ofSession?.delete(record.topicFilter) && ofSession.size === 0) this.#bySession.delete(session);
-    this.#unlist(replay);
+    this.#removeFromShard(replay);
     this.#size--;
     assert(this.#size >= 0, 'the replay count must not be negative');
-    if (replay.until !== undefined) this.#onRangesChanged(session);
+    if (replay.until !== undefined) this.#onBoundedReplaysChanged(session);
     session.durable?.onReplayMoved();
   }
 
@@ -531,16 +546,17 @@ export class ReplaySubscriptions {
    * Resumes the deliveries that had to wait for a bounded replay (a range). Runs in a later event-loop iteration,
    * because that replay may still be sending a page.
    */
-  #onRangesChanged(session: Session): void {
+  #onBoundedReplaysChanged(session: Session): void {
     this.#deps.clock.setImmediate(() => {
-      if (session.durable !== undefined) session.durable.isDeferred = this.#unreadRanges(session).length > 0;
+      if (session.durable !== undefined)
+        session.durable.isDeferred = this.#unfinishedBoundedReplays(session).length > 0;
       session.delivery.onWritable();
       this.resume(session);
     });
   }
 
-  #unreadRanges(session: Session): ReplayCursor[] {
-    return this.allOf(session).filter(({ isUnreadRange }) => isUnreadRange);
+  #unfinishedBoundedReplays(session: Session): ReplayCursor[] {
+    return this.allOf(session).filter(({ isBoundedAndUnfinished }) => isBoundedAndUnfinished);
   }
 
   /** Returns whether the bridge must receive older messages before this replay continues. */
@@ -548,7 +564,9 @@ export class ReplaySubscriptions {
     if (record.shard === undefined) return false;
     if (until === undefined) return session.durable?.isDeferred === true || session.hasEarlierBacklog;
     // A newer stream has a higher shard number.
-    return this.#unreadRanges(session).some((other) => (other.shard - shard || (other.until ?? 0) - until) < 0);
+    return this.#unfinishedBoundedReplays(session).some(
+      (other) => (other.shard - shard || (other.until ?? 0) - until) < 0,
+    );
   }
 
   async #findPosition(replay: ReplayCursor, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<void> {
@@ -559,7 +577,7 @@ export class ReplaySubscriptions {
     replay.startAt(position);
     if (replay.until === undefined) return this.#selectStream(replay);
     replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the log may be truncated
-    this.#onRangesChanged(replay.session);
+    this.#onBoundedReplaysChanged(replay.session);
   }
 
   async #startOf(replay: ReplayCursor, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<number> {
@@ -600,12 +618,13 @@ export class ReplaySubscriptions {
     return at(starts, replay.shard);
   }
 
-  #pump(replay: ReplayCursor): void {
+  /** Starts a read if the replay has unread messages or an unknown position, and its client has capacity. */
+  #wake(replay: ReplayCursor): void {
     this.#trackLag(replay);
     const { followed } = replay;
     if (followed instanceof ReplayScan) followed.wake();
-    const isLost = replay.findPosition !== undefined && replay.state === 'open' && canTake(replay);
-    if (!isLost && this.#next(replay) === undefined) return;
+    const mustFindPosition = replay.findPosition !== undefined && replay.state === 'open' && canTake(replay);
+    if (!mustFindPosition && this.#nextRange(replay) === undefined) return;
     if (this.#joinScan(replay)) return;
     replay.reader ??= this.#openReader(replay);
     replay.reader.start();
@@ -646,9 +665,9 @@ export class ReplaySubscriptions {
       consumer: replay.consumer,
       queue: replay.session.clientId,
       beforeReading: () => (replay.state === 'open' ? replay.findPosition?.() : undefined),
-      next: () => this.#next(replay),
+      next: () => this.#nextRange(replay),
       endOfRange: ({ shard, offset }) =>
-        replay.shard === shard && replay.position === offset ? this.#next(replay)?.to : undefined,
+        replay.shard === shard && replay.position === offset ? this.#nextRange(replay)?.to : undefined,
       offer: (message, at, nowMs) => this.#offerRead(replay, message, at, nowMs),
       moveTo: ({ offset }) => replay.moveTo(offset),
     });
@@ -674,22 +693,22 @@ export class ReplaySubscriptions {
   }
 
   /** Returns the next range to read, or undefined if the replay is caught up or its client has no capacity. */
-  #next(replay: ReplayCursor): UnreadRange | undefined {
+  #nextRange(replay: ReplayCursor): UnreadRange | undefined {
     const { position, shard, state } = replay;
     if (state === 'ended' || replay.followed instanceof ReplayScan) return undefined;
     const end = this.#deps.endOf(shard);
     this.#byShard.get(shard)?.unpark(replay); // its reader may stop now
     if (position === undefined || !canTake(replay)) return undefined;
     if (position < end && replay.unreadUntil === undefined) replay.unfollow(); // it was not told of these records
-    const to = Math.min(end, replay.until ?? replay.leavesAt ?? replay.unreadUntil ?? end);
+    const to = Math.min(end, replay.until ?? replay.switchesStreamAt ?? replay.unreadUntil ?? end);
     return position < to && !this.#isDeferred(replay) ? { shard, offset: position, to } : undefined;
   }
 
   #offer(replay: ReplayCursor, plain: OutgoingMessage, offset: number): 'taken' | 'refused' {
     const { session, terms, isDropped } = replay;
     if (isDropped) return 'refused';
-    const known = session.link?.port.version === 5 ? this.#numbered(plain, offset) : plain;
-    const message = replay.isAcknowledged && known.qos === 0 ? this.#acknowledged(known) : known;
+    const withOffset = session.link?.port.version === 5 ? this.#withStreamOffset(plain, offset) : plain;
+    const message = replay.isAcknowledged && withOffset.qos === 0 ? this.#upgradeToQoS1(withOffset) : withOffset;
     const { stats } = this.#deps;
     if (lowerQoS(message.qos, terms.qos) === 0) {
       if (session.openPort?.writeBuffer.admitsStored(message, { shard: replay.shard, offset }) === false)
@@ -706,7 +725,7 @@ export class ReplaySubscriptions {
     return 'taken';
   }
 
-  #acknowledged(message: OutgoingMessage): OutgoingMessage {
+  #upgradeToQoS1(message: OutgoingMessage): OutgoingMessage {
     message.own();
     return new OutgoingMessage({ ...message, qos: 1 }, expiryNow(this.#deps.clock, message), 'own');
   }
@@ -715,11 +734,11 @@ export class ReplaySubscriptions {
    * Returns the message with its stream offset attached. The result is cached for the other replays that receive the
    * same message.
    */
-  #numbered(message: OutgoingMessage, offset: number): OutgoingMessage {
-    if (this.#lastNumbered?.of === message) return this.#lastNumbered.numbered;
-    const numbered = withStreamOffset(message, offset, expiryNow(this.#deps.clock, message));
-    this.#lastNumbered = { of: message, numbered };
-    return numbered;
+  #withStreamOffset(message: OutgoingMessage, offset: number): OutgoingMessage {
+    if (this.#lastWithOffset?.of === message) return this.#lastWithOffset.withOffset;
+    const withOffset = withStreamOffset(message, offset, expiryNow(this.#deps.clock, message));
+    this.#lastWithOffset = { of: message, withOffset };
+    return withOffset;
   }
 }
 
@@ -733,8 +752,8 @@ function forgetReplayed({ replayed, durable }: Session): Promise<boolean> | unde
  * Returns whether the client can accept a message, so that reading a page is worthwhile. A restarted replay sends
  * nothing until it is confirmed.
  */
-function canTake({ session, terms, before, isDropped, shard, position: offset = 0 }: ReplayCursor): boolean {
-  if (before !== undefined || isDropped) return false;
+function canTake({ session, terms, replaced, isDropped, shard, position: offset = 0 }: ReplayCursor): boolean {
+  if (replaced !== undefined || isDropped) return false;
   if (terms.qos > 0)
     return (session.durable?.replayCapacity({ shard, offset }) ?? session.delivery.assignmentCapacity) > 0;
   const port = session.openPort;

@@ -43,7 +43,7 @@ export interface SessionReceiverDeps {
   readonly factory: SessionFactory;
   readonly subscriptions: ActiveSubscriptions;
   readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
-  readonly replays: Pick<ReplaySubscriptions, 'pinned' | 'allOf'>;
+  readonly replays: Pick<ReplaySubscriptions, 'pinToShards' | 'allOf'>;
   readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'onRestored'>;
   readonly cursors: CursorCommitter;
   readonly sessionLog: Qos2SessionLog;
@@ -150,7 +150,7 @@ export class SessionReceiver {
     const { clientId } = stored;
     // The cursors of an idle session are rarely committed, so they may be below the low watermark.
     const positions = raisedTo(lowWatermark, places ?? (await this.#positionsOf(stored)));
-    const pinned = { ...stored, subscriptions: await replays.pinned(clientId, stored.subscriptions) };
+    const pinned = { ...stored, subscriptions: await replays.pinToShards(clientId, stored.subscriptions) };
     const logged = recovered.get(clientId);
     const saved = savedFor(stored.record, logged)?.inflight;
     const resume = checkpoints.resumePoint(checkpoint, stored, raisedTo(saved?.firstUnread, positions));
