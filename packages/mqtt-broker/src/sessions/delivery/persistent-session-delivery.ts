@@ -5,10 +5,18 @@
 // the session records the offset and reads the message from the log later. While the client is offline, offsets are
 // recorded per filter (offline-index.ts).
 //
+// Objects:
+//   - `#unreadOffsets` lists what is still to be read from the log. `at` is a message's shard and offset.
+//   - `#inflight` has one `entry` for each open QoS 1 or 2 handshake (inflight.ts), and `#window` counts the send quota
+//     (MQTT5 §4.9). Together they are the SendState, which is created on first use.
+//   - *Capacity* is the part of the send quota that new messages may use: none while resends are pending.
+//   - An *assignment* is a message from a share group or a replay, whose `owner` is told the outcome.
+//   - `terms`, a SubscriptionGrant, are the granted QoS and the subscription options with which a message is sent.
+//
 // The delivery is in one of three states:
 //   - Offline: there is no `#link`, and nothing is sent. detach() leads here from both other states.
-//   - Resending: start() has found messages in flight, and `#resend` lists those that are still to be sent again.
-//   - Sending: `#resend` is empty, so new messages are sent, live or from the log. This lasts until detach().
+//   - Resending: start() has found messages in flight, and `#resendQueue` lists those that are still to be sent again.
+//   - Sending: `#resendQueue` is empty, so new messages are sent, live or from the log. This lasts until detach().
 //
 // Invariants:
 //   - Every matching stored message is in flight, acknowledged or unread. The committed cursor is the lowest in-flight
@@ -112,7 +120,7 @@ export interface PersistentSessionDeliveryDeps {
   readonly onProgress: (shard: number) => void;
 }
 
-interface DeliveryOrigin extends RestoredInflight {
+interface InitialState extends RestoredInflight {
   /** The start offsets, by message shard. */
   readonly positions: readonly number[];
   /** Ranges below `positions` with messages that the previous broker had not yet dispatched to the session. */
@@ -125,10 +133,10 @@ interface DurableSending extends Sending {
 }
 
 /** Who reads the messages before a restored one: the session for its own subscriptions, or a replay. */
-type Reader = 'session' | 'replay';
+type ReaderKind = 'session' | 'replay';
 
 /** The send window and its in-flight messages. */
-interface Flight {
+interface SendState {
   readonly window: SendWindow;
   readonly inflight: DurableInflight;
 }
@@ -137,11 +145,11 @@ interface Flight {
 const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
 const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
 /** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
-const RANGES_MOVED_MAX = 256;
+const MIGRATED_RANGES_MAX = 256;
 /** While a QoS 2 message is unacknowledged, the client may receive this many send windows of later ones. */
-const WINDOWS_DONE_MAX = 64;
+const WINDOWS_AHEAD_OF_ACK_MAX = 64;
 /** Discarded messages count toward that limit, but must not cause a disconnect. */
-const WINDOWS_DISCARDED_MAX = WINDOWS_DONE_MAX / 2;
+const WINDOWS_DISCARDED_MAX = WINDOWS_AHEAD_OF_ACK_MAX / 2;
 /** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
 const IMMEDIATE_READ_QUOTA = 64;
 
@@ -153,29 +161,29 @@ export class PersistentSessionDelivery
   committedAt: CursorOwner['committedAt'];
   readonly #deps: PersistentSessionDeliveryDeps;
   /** Created on first use, because most clients are idle. Released when it is empty and the client is offline. */
-  #flight: Flight | undefined;
-  /** Valid while there is no flight. */
+  #sendState: SendState | undefined;
+  /** Valid while there is no `#sendState`. */
   #nextPacketId: number;
-  readonly #positions: UnreadOffsetTracker;
+  readonly #unreadOffsets: UnreadOffsetTracker;
   /** Undefined while the client is offline. */
   #link: DeliveryLink | undefined;
   /** The in-flight messages that this connection has yet to be sent again, in order. */
-  #resend: Inflight[] = NOTHING_TO_RESEND;
+  #resendQueue: Inflight[] = NOTHING_TO_RESEND;
   /** Created on the first read. */
   #reader: ShardReader | undefined;
   #isReadScheduled = false;
   /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
   isDeferred = false;
   /** Later messages stay in the log, because retained messages precede them. */
-  #limit: QueueEnd | undefined;
+  #offsetLimit: QueueEnd | undefined;
 
-  constructor(deps: PersistentSessionDeliveryDeps, from: DeliveryOrigin) {
+  constructor(deps: PersistentSessionDeliveryDeps, from: InitialState) {
     this.#deps = deps;
-    this.#positions = new UnreadOffsetTracker(from.positions, deps.log);
-    for (const range of from.unread ?? []) this.#positions.takeOver(range);
+    this.#unreadOffsets = new UnreadOffsetTracker(from.positions, deps.log);
+    for (const range of from.unread ?? []) this.#unreadOffsets.takeOver(range);
     this.#nextPacketId = from.nextPacketId;
-    if (from.saved || from.deliveries.length + from.done.length > 0) this.#flight = this.#begin(from);
-    this.#releaseIdleFlight();
+    if (from.saved || from.deliveries.length + from.done.length > 0) this.#sendState = this.#createSendState(from);
+    this.#releaseIdleSendState();
     this.dropBelow(deps.reader.logStarts); // the previous broker answers for them (operations/backlog/retention-monitor.ts)
   }
 
@@ -183,34 +191,34 @@ export class PersistentSessionDelivery
 
   start(link: DeliveryLink): void {
     assert(this.#link === undefined, 'the previous connection must be detached');
-    assert(this.#resend === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
+    assert(this.#resendQueue === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
     this.#link = link;
-    if (!this.#positions.awaitsScan) this.#positions.arrive();
-    if (this.#flight !== undefined) this.#resumeHandshakes(link, this.#flight);
+    if (!this.#unreadOffsets.awaitsScan) this.#unreadOffsets.arrive();
+    if (this.#sendState !== undefined) this.#resumeHandshakes(link, this.#sendState);
     this.#maybeRead();
   }
 
-  #resumeHandshakes(link: DeliveryLink, { window, inflight }: Flight): void {
+  #resumeHandshakes(link: DeliveryLink, { window, inflight }: SendState): void {
     window.open(link.port.receiveMaximum);
-    this.#resend = [];
+    this.#resendQueue = [];
     for (const entry of inflight.inResendOrder()) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
       const isRejected = mayNeedDeadLetter(entry) && entry.deadLetter !== undefined;
       if (isRejected) void this.#completeRejected(link, entry);
       const isDue = isUnreceived(entry) && !isRejected;
       inflight.setResendDue(entry, isDue);
-      if (isDue) this.#resend.push(entry);
+      if (isDue) this.#resendQueue.push(entry);
       else window.spend(); // an unfinished handshake uses send quota
       if (entry.hasLogWriteFailed) inflight.logStage(entry);
     }
   }
 
   /** Called when the backlog scan that follows broker startup has finished. */
-  onSearched(): void {
-    if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
-    this.#positions.arrive();
+  onBacklogScanned(): void {
+    if (this.#link === undefined || !this.#unreadOffsets.isOffline || this.#unreadOffsets.awaitsScan) return;
+    this.#unreadOffsets.arrive();
     this.#maybeRead();
-    this.#offerCapacity();
+    this.#notifyCapacity();
   }
 
   leave(): void {
@@ -224,11 +232,11 @@ export class PersistentSessionDelivery
   detach(): void {
     if (this.#link !== undefined) this.#link.port.lineUp = undefined;
     this.#link = undefined;
-    this.#positions.leave();
-    this.#resend = NOTHING_TO_RESEND;
+    this.#unreadOffsets.leave();
+    this.#resendQueue = NOTHING_TO_RESEND;
     this.#reader?.cancelRetry();
-    if (this.#flight === undefined) return;
-    const { window, inflight } = this.#flight;
+    if (this.#sendState === undefined) return;
+    const { window, inflight } = this.#sendState;
     inflight.clearOutgoing();
     inflight.logDiscards();
     inflight.endMonitoring();
@@ -236,29 +244,29 @@ export class PersistentSessionDelivery
       window.forget(packetId);
       assignment.owner.returned(assignment);
     }
-    this.#releaseIdleFlight();
+    this.#releaseIdleSendState();
   }
 
   end(): void {
     this.detach();
     // A QoS 2 message of a share group must not be reassigned. [MQTT-4.8.2-5]
-    for (const { assignment, at } of this.#flight?.inflight.values() ?? []) assignment?.owner.settled(at);
-    this.#flight?.inflight.clear();
+    for (const { assignment, at } of this.#sendState?.inflight.values() ?? []) assignment?.owner.settled(at);
+    this.#sendState?.inflight.clear();
   }
 
   // The send window, and the capacity that it leaves.
 
   get #window(): SendWindow {
-    this.#flight ??= this.#begin();
-    return this.#flight.window;
+    this.#sendState ??= this.#createSendState();
+    return this.#sendState.window;
   }
 
   get #inflight(): DurableInflight {
-    this.#flight ??= this.#begin();
-    return this.#flight.inflight;
+    this.#sendState ??= this.#createSendState();
+    return this.#sendState.inflight;
   }
 
-  #begin(from: RestoredInflight = { deliveries: [], done: [], nextPacketId: this.#nextPacketId }): Flight {
+  #createSendState(from: RestoredInflight = { deliveries: [], done: [], nextPacketId: this.#nextPacketId }): SendState {
     const { inflightMax } = this.#deps.options;
     const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
     const onPacketIdStored = () => this.#onPacketIdStored();
@@ -269,18 +277,18 @@ export class PersistentSessionDelivery
     return { window, inflight };
   }
 
-  #releaseIdleFlight(): void {
-    if (this.#link !== undefined || !this.#flight?.inflight.isEmpty) return;
+  #releaseIdleSendState(): void {
+    if (this.#link !== undefined || !this.#sendState?.inflight.isEmpty) return;
     assert(!this.#isResending, 'an offline session must not be resending');
     this.#nextPacketId = this.nextPacketId;
-    this.#flight = undefined;
+    this.#sendState = undefined;
   }
 
   get capacity(): number {
-    return this.#isResending ? 0 : this.#quota;
+    return this.#isResending ? 0 : this.#sendQuota;
   }
 
-  get #quota(): number {
+  get #sendQuota(): number {
     return this.#link === undefined || this.#link.port.congested ? 0 : this.#window.quota;
   }
 
@@ -291,7 +299,7 @@ export class PersistentSessionDelivery
   /** Like `assignmentCapacity`, regardless of pending resends. */
   get assignmentQuota(): number {
     if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
-    const quota = this.#quota;
+    const quota = this.#sendQuota;
     return quota > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : quota;
   }
 
@@ -302,11 +310,11 @@ export class PersistentSessionDelivery
 
   onWritable(): void {
     this.#maybeRead();
-    this.#offerCapacity();
+    this.#notifyCapacity();
   }
 
   /** Retained messages may be due although the send window is full. */
-  #offerCapacity(): void {
+  #notifyCapacity(): void {
     if (this.#link !== undefined) this.#deps.onCapacity();
   }
 
@@ -315,22 +323,22 @@ export class PersistentSessionDelivery
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
     const link = this.#link;
     if (message.qos === 0 || terms.qos === 0) return;
-    if (link === undefined || this.#positions.isOffline) {
+    if (link === undefined || this.#unreadOffsets.isOffline) {
       // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
       // the dispatch of this message, the session must record the offset itself.
-      if (at.offset < (this.offlineSince(at.shard) ?? 0)) this.#positions.markUnread(at);
+      if (at.offset < (this.offlineSince(at.shard) ?? 0)) this.#unreadOffsets.markUnread(at);
     } else if (
       this.capacity === 0 ||
       this.isDeferred ||
-      this.#isBeyondLimit(at) ||
-      !this.#positions.isLive(at.shard) ||
+      this.#isBeyondOffsetLimit(at) ||
+      !this.#unreadOffsets.isLive(at.shard) ||
       !link.port.writeBuffer.admitsStored(message, at)
     )
-      this.#positions.markUnread(at);
+      this.#unreadOffsets.markUnread(at);
     else {
       const outcome = this.#send(link, { message, terms, at, assignment: undefined });
       if (outcome === 'tooLarge' || (outcome === 'withheld' && link.port.isSuspended?.(message.topicName)))
-        this.#discard(at);
+        this.#rememberDiscarded(at);
     }
   }
 
@@ -379,19 +387,19 @@ export class PersistentSessionDelivery
 
   /** Called when a retained message is sent at QoS 0. A resend must not leave the client with an older value. */
   repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
-    this.#flight?.inflight.repeatAfterResend(message, terms);
+    this.#sendState?.inflight.repeatAfterResend(message, terms);
   }
 
   setRetainedWaiting(isWaiting: boolean): void {
     if (this.#link === undefined) return;
     // Resends precede retained messages, so they need the whole window.
     if (isWaiting && !this.#isResending) this.#window.reserveForRetained();
-    else if (this.#flight?.window.endReservation()) this.onWritable();
+    else if (this.#sendState?.window.endReservation()) this.onWritable();
   }
 
   /** Whether any in-flight message is outside the message shards. */
   get hasRetained(): boolean {
-    for (const { kind } of this.#flight?.inflight.values() ?? []) if (kind === 'direct') return true;
+    for (const { kind } of this.#sendState?.inflight.values() ?? []) if (kind === 'direct') return true;
     return false;
   }
 
@@ -400,11 +408,11 @@ export class PersistentSessionDelivery
   }
 
   hasSent(end: QueueEnd): boolean {
-    return !this.#isResending && !this.#positions.isOffline && this.#positions.nextBelow(end) === undefined;
+    return !this.#isResending && !this.#unreadOffsets.isOffline && this.#unreadOffsets.nextBelow(end) === undefined;
   }
 
   unsentTopics(): { resends: (string | undefined)[] } {
-    return { resends: this.#resend.map(({ topicName }) => topicName) };
+    return { resends: this.#resendQueue.map(({ topicName }) => topicName) };
   }
 
   /** Sets or lifts the limit. `next` is a message below it that is still in memory, and so need not be read. */
@@ -412,8 +420,8 @@ export class PersistentSessionDelivery
     limit: QueueEnd | undefined,
     next?: { readonly message: OutgoingMessage; readonly at: StoredAt },
   ): void {
-    this.#limit = limit;
-    if (next !== undefined && this.#positions.endOfRange(next.at) !== undefined) {
+    this.#offsetLimit = limit;
+    if (next !== undefined && this.#unreadOffsets.endOfRange(next.at) !== undefined) {
       const { message, at } = next;
       if (this.offer(message, at, expiryNow(this.#deps.clock, message)) === 'taken')
         this.moveTo({ shard: at.shard, offset: at.offset + 1 });
@@ -421,8 +429,8 @@ export class PersistentSessionDelivery
     this.#maybeRead();
   }
 
-  #isBeyondLimit({ shard, offset }: StoredAt): boolean {
-    return this.#limit !== undefined && !this.#isResending && offset >= (this.#limit[shard] ?? 0);
+  #isBeyondOffsetLimit({ shard, offset }: StoredAt): boolean {
+    return this.#offsetLimit !== undefined && !this.#isResending && offset >= (this.#offsetLimit[shard] ?? 0);
   }
 
   // Reading the log.
@@ -438,7 +446,7 @@ export class PersistentSessionDelivery
     this.#deps.clock.setImmediate(() => {
       this.#isReadScheduled = false;
       if (this.#canRead()) this.#read();
-      else if (this.#flight?.window.isReserving) this.#offerCapacity();
+      else if (this.#sendState?.window.isReserving) this.#notifyCapacity();
     });
   }
 
@@ -455,24 +463,26 @@ export class PersistentSessionDelivery
   }
 
   beforeReading(): Promise<void> | undefined {
-    const [first] = this.#resend;
+    const [first] = this.#resendQueue;
     if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
-    return this.#awaitedResend('session') ? undefined : this.#readAndResend(this.#link, first);
+    return this.#resendWaitingFor('session') ? undefined : this.#readAndResend(this.#link, first);
   }
 
   next(): UnreadRange | undefined {
     if (!this.#canRead()) return undefined;
     if (!this.#isResending) return this.#nextUnread();
-    const awaited = this.#awaitedResend('session');
-    return awaited && this.#positions.nextUpTo(awaited);
+    const awaited = this.#resendWaitingFor('session');
+    return awaited && this.#unreadOffsets.nextUpTo(awaited);
   }
 
   #nextUnread(): UnreadRange | undefined {
-    return this.#limit === undefined ? this.#positions.next() : this.#positions.nextBelow(this.#limit);
+    return this.#offsetLimit === undefined
+      ? this.#unreadOffsets.next()
+      : this.#unreadOffsets.nextBelow(this.#offsetLimit);
   }
 
   endOfRange(range: UnreadRange): number | undefined {
-    return this.#link === undefined ? undefined : this.#positions.endOfRange(range);
+    return this.#link === undefined ? undefined : this.#unreadOffsets.endOfRange(range);
   }
 
   /**
@@ -481,26 +491,26 @@ export class PersistentSessionDelivery
    */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
     const link = this.#link;
-    const [first] = this.#resend;
+    const [first] = this.#resendQueue;
     if (link && first?.kind === 'subscription' && first.at.shard === at.shard && first.at.offset === at.offset) {
       if (this.#canRead()) this.#resendFirst(link, first, message);
-      return this.#resend[0] === first ? 'refused' : 'taken';
+      return this.#resendQueue[0] === first ? 'refused' : 'taken';
     }
-    if (this.#isBeyondLimit(at)) return 'refused';
+    if (this.#isBeyondOffsetLimit(at)) return 'refused';
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
     if (message.isExpiredAt(nowMs)) {
-      const isFinal = this.#discard(at);
+      const isFinal = this.#rememberDiscarded(at);
       const mayBeReceived = lowerQoS(message.qos, terms.qos) === 1 && this.#deps.mayHaveBeenSent(at);
       recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: isFinal && !mayBeReceived });
       return 'taken';
     }
     message.ageTo(nowMs);
-    const capacity = this.#precedesResend(at, 'session') ? this.#quota : this.capacity;
+    const capacity = this.#precedesResend(at, 'session') ? this.#sendQuota : this.capacity;
     if (link === undefined || capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });
-    if (outcome !== 'sent') this.#discard(at);
+    if (outcome !== 'sent') this.#rememberDiscarded(at);
     const { port } = link;
     // sendPublish() has recorded the message of a suspended subscription.
     if (outcome === 'withheld' && port.mayRead?.(message.topicName) === false && !port.isSuspended?.(message.topicName))
@@ -510,7 +520,7 @@ export class PersistentSessionDelivery
 
   /** Returns the delivery options of an unread message, or undefined if it is not queued for this session. */
   #queuedGrant(message: OutgoingMessage, at: StoredAt): SubscriptionGrant | undefined {
-    const terms = this.#flight?.inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
+    const terms = this.#sendState?.inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
     return terms !== undefined && (this.#isImported(at) || (terms.qos > 0 && message.qos > 0)) ? terms : undefined;
   }
 
@@ -525,21 +535,21 @@ export class PersistentSessionDelivery
   }
 
   /** Keeps a restart from reading and recording a discarded message again. Returns whether that is possible. */
-  #discard(at: StoredAt): boolean {
+  #rememberDiscarded(at: StoredAt): boolean {
     this.#deps.onProgress(at.shard); // no ack may follow
-    return this.#flight?.inflight.discard(at, WINDOWS_DISCARDED_MAX * this.#deps.options.inflightMax) ?? true;
+    return this.#sendState?.inflight.discard(at, WINDOWS_DISCARDED_MAX * this.#deps.options.inflightMax) ?? true;
   }
 
   moveTo(at: StoredAt): void {
-    this.#positions.moveTo(at);
+    this.#unreadOffsets.moveTo(at);
     // Progress is normally reported on an ack. Imported messages may have QoS 0 and get no ack, so report it here.
-    if (this.#positions.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
+    if (this.#unreadOffsets.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
   }
 
   onIdle(): void {
     if (this.#canRead())
       this.#maybeRead(); // the client reconnected during the read
-    else this.#offerCapacity();
+    else this.#notifyCapacity();
   }
 
   // Handshakes.
@@ -549,7 +559,7 @@ export class PersistentSessionDelivery
   }
 
   beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
-    assert(this.#resend[0]?.isRestored ?? !this.#isResending, 'resends must precede new messages [MQTT-4.6.0-1]');
+    assert(this.#resendQueue[0]?.isRestored ?? !this.#isResending, 'resends must precede new messages [MQTT-4.6.0-1]');
     const packetId = this.#window.begin(qos);
     const kind = assignment?.kind ?? (at === undefined ? 'direct' : 'subscription');
     const stage = qos === 1 ? 'sent' : 'unsent';
@@ -600,15 +610,15 @@ export class PersistentSessionDelivery
       for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
       if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
     }
-    if (link === undefined) this.#flight?.inflight.endMonitoring();
+    if (link === undefined) this.#sendState?.inflight.endMonitoring();
     if (this.#isResending) this.#maybeRead();
   }
 
   onPuback(packetId: number, reason: ReasonCode, text?: string): void {
-    this.#spendIfNotResent(packetId);
+    this.#takeQuotaIfNotResent(packetId);
     const effect = this.#link && this.#window.puback(packetId, this.#link);
-    if (effect === 'settled') this.#settled(packetId, reason, text);
-    else if (effect === 'cut-short') this.#completed(packetId);
+    if (effect === 'settled') this.#endDelivery(packetId, reason, text);
+    else if (effect === 'cut-short') this.#logAndEndDelivery(packetId);
   }
 
   onPubrec(packetId: number, reason: ReasonCode, text?: string): void {
@@ -624,14 +634,14 @@ export class PersistentSessionDelivery
       return;
     }
     if (entry && mayNeedDeadLetter(entry) && this.#deferRejection(link, entry, rejectionOf(reason, text))) return;
-    this.#spendIfNotResent(packetId);
+    this.#takeQuotaIfNotResent(packetId);
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
-    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId, reason, text);
+    if (effect === 'settled' || effect === 'cut-short') this.#logAndEndDelivery(packetId, reason, text);
     else if (effect === 'released') {
       this.#inflight.onPubrec(entry);
-      this.#endIfOverdue(link, entry);
+      this.#disconnectIfAckOverdue(link, entry);
     } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // duplicate PUBREC
   }
 
@@ -662,15 +672,15 @@ export class PersistentSessionDelivery
     await entry.deadLetter;
     if (this.#link !== link || this.#inflight.get(entry.packetId) !== entry) return;
     this.#window.forget(entry.packetId);
-    this.#completed(entry.packetId);
+    this.#logAndEndDelivery(entry.packetId);
   }
 
   /** Disconnects a client that has skipped an ack for too long, which forces a resend. [MQTT-4.6.0-3] */
-  #endIfOverdue({ port }: DeliveryLink, { at }: Inflight): void {
-    const doneMax = WINDOWS_DONE_MAX * this.#deps.options.inflightMax;
-    const overdue = at && this.#inflight.overdue(at.shard, doneMax);
+  #disconnectIfAckOverdue({ port }: DeliveryLink, { at }: Inflight): void {
+    const aheadMax = WINDOWS_AHEAD_OF_ACK_MAX * this.#deps.options.inflightMax;
+    const overdue = at && this.#inflight.overdue(at.shard, aheadMax);
     if (overdue === undefined) return;
-    const text = `packet id ${overdue.packetId} is not acknowledged, and ${doneMax} later messages are`;
+    const text = `packet id ${overdue.packetId} is not acknowledged, and ${aheadMax} later messages are`;
     port.disconnect(ReasonCode.quotaExceeded, 'client', text);
   }
 
@@ -679,67 +689,67 @@ export class PersistentSessionDelivery
   }
 
   onPubcomp(packetId: number): void {
-    this.#spendIfNotResent(packetId);
+    this.#takeQuotaIfNotResent(packetId);
     const effect = this.#link && this.#window.pubcomp(packetId, this.#link);
-    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
+    if (effect === 'settled' || effect === 'cut-short') this.#logAndEndDelivery(packetId);
   }
 
   /**
    * An acknowledgement may arrive before the resend of its message. It resumes the handshake, which must take the send
    * quota that its end returns. Otherwise the quota would outgrow the window, and the free packet ids.
    */
-  #spendIfNotResent(packetId: number): void {
+  #takeQuotaIfNotResent(packetId: number): void {
     const entry = this.#isResending ? this.#inflight.get(packetId) : undefined;
     if (entry?.isResendDue && isUnreceived(entry)) this.#window.spend();
   }
 
-  #completed(packetId: number, reason?: ReasonCode, text?: string): void {
+  #logAndEndDelivery(packetId: number, reason?: ReasonCode, text?: string): void {
     const entry = this.#inflight.get(packetId);
     if (entry !== undefined) this.#inflight.complete(entry);
-    this.#settled(packetId, reason, text);
+    this.#endDelivery(packetId, reason, text);
   }
 
-  #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
+  #endDelivery(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     const entry = this.#inflight.remove(packetId);
     const owner = entry && ownerOf(entry);
     if (isFailure(reason) && entry !== undefined && !isAwaitedByGroup(entry)) {
-      const isExact = entry.kind === 'subscription' ? this.#discard(entry.at) : !owner?.mayRepeat?.(entry.at);
+      const isExact = entry.kind === 'subscription' ? this.#rememberDiscarded(entry.at) : !owner?.mayRepeat?.(entry.at);
       if (!entry.isDropped) this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected', isExact });
     }
     if (owner) owner.settled(entry?.at, rejectionOf(reason, text));
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
-    if (this.#positions.hasUnread || this.#isResending) this.#maybeRead();
+    if (this.#unreadOffsets.hasUnread || this.#isResending) this.#maybeRead();
     this.#deps.onCapacity();
   }
 
   // Resends.
 
   get #isResending(): boolean {
-    return this.#resend.length > 0;
+    return this.#resendQueue.length > 0;
   }
 
   /** Returns whether the next resend can be sent, or the messages before it can be read. */
   #canResend(): boolean {
-    const awaited = this.#awaitedResend('session');
-    if (awaited !== undefined && this.#positions.nextUpTo(awaited) === undefined) return false; // the backlog scan
+    const awaited = this.#resendWaitingFor('session');
+    if (awaited !== undefined && this.#unreadOffsets.nextUpTo(awaited) === undefined) return false; // the backlog scan
     // A message cannot be sent until its packet id is stored in the session log, nor pass one that waits for that.
-    return this.#resend[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#awaitedResend('replay');
+    return this.#resendQueue[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#resendWaitingFor('replay');
   }
 
   /** Returns the position of the next resend, if it waits for this reader. */
-  #awaitedResend(reader: Reader): StoredAt | undefined {
-    const [first] = this.#resend;
+  #resendWaitingFor(reader: ReaderKind): StoredAt | undefined {
+    const [first] = this.#resendQueue;
     // A replay resumes behind its restored QoS 1 messages, so only its QoS 2 messages wait for it.
     const kind = reader === 'session' ? 'subscription' : 'restoredAssignment';
     if (first?.at === undefined || first.kind !== kind || !awaitsResend(first)) return undefined;
     if (this.inflight === LARGEST_PACKET_ID || this.isDeferred) return undefined; // the reader could not send
     if (reader === 'replay') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
-    return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
+    return this.#unreadOffsets.isOffline || this.#unreadOffsets.nextUpTo(first.at) ? first.at : undefined;
   }
 
-  #precedesResend({ shard, offset }: StoredAt, reader: Reader): boolean {
-    const next = this.#awaitedResend(reader);
+  #precedesResend({ shard, offset }: StoredAt, reader: ReaderKind): boolean {
+    const next = this.#resendWaitingFor(reader);
     if (next === undefined) return false;
     return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
   }
@@ -751,17 +761,17 @@ export class PersistentSessionDelivery
 
   async #readAndResend(link: DeliveryLink, entry: Inflight): Promise<void> {
     const read = entry.message ?? (entry.at && (await this.#deps.reader.readAt(entry.at, this.consumer)));
-    if (this.#link === link && this.#resend[0] === entry) this.#resendFirst(link, entry, read); // else disconnected
+    if (this.#link === link && this.#resendQueue[0] === entry) this.#resendFirst(link, entry, read); // else disconnected
   }
 
   /** The entry stays first in the list if the socket has no memory for it. */
   #resendFirst(link: DeliveryLink, entry: Inflight, read: OutgoingMessage | 'deleted' | undefined): void {
     assert(this.#link === link, 'a resend must use the current connection');
-    assert(this.#resend[0] === entry, 'messages must be resent in their original order [MQTT-4.6.0-1]');
+    assert(this.#resendQueue[0] === entry, 'messages must be resent in their original order [MQTT-4.6.0-1]');
     const { at, packetId, qos } = entry;
     const found = read === 'deleted' ? undefined : read;
     if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
-    this.#resend.shift();
+    this.#resendQueue.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
     this.#inflight.onResent(entry);
     if (read === 'deleted' && at && !entry.isDropped)
@@ -769,21 +779,21 @@ export class PersistentSessionDelivery
     const mayRead =
       found && (entry.isDropped ? this.#deps.mayRead(link.port, found.topicName) : this.#mayRead(link, found));
     if (!mayRead) {
-      this.#abandon(entry); // deleted by retention, or the permission was revoked
+      this.#abandonResend(entry); // deleted by retention, or the permission was revoked
       return;
     }
     if (qos === 1 && found.isExpiredAt(expiryNow(this.#deps.clock, found))) {
       // The count is an upper bound, because the client may have received the message.
       if (!entry.isDropped) recordExpiry(found, this.#deps.stats, { client: this.queue, isExact: false });
-      this.#abandon(entry);
+      this.#abandonResend(entry);
       return;
     }
-    const { message: asPublished, terms } = this.#asSent(found, entry, link);
+    const { message: asPublished, terms } = this.#rebuildForResend(found, entry, link);
     if (mayNeedDeadLetter(entry)) this.#monitorResend(entry, found, terms);
     const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
     if (message === undefined) this.#deps.stats.discards.record({ queue: this.queue, cause: 'hook' });
     if (message === undefined || earlyRejectionOf(entry) !== undefined) {
-      this.#abandon(entry);
+      this.#abandonResend(entry);
       return;
     }
     message.ageTo(expiryNow(this.#deps.clock, message));
@@ -791,7 +801,7 @@ export class PersistentSessionDelivery
     if (!fits(frame, link.port.maximumPacketSize)) {
       // This connection may have a smaller Maximum Packet Size than the previous connection.
       this.#deps.stats.onTooLarge(frame, { client: this.queue, topic: found.topicName, qos });
-      this.#abandon(entry);
+      this.#abandonResend(entry);
       return;
     }
     this.#window.spend();
@@ -804,7 +814,7 @@ export class PersistentSessionDelivery
    * Rebuilds a message that was sent before a restart, using the current subscriptions. An in-flight message is resent
    * even if its subscription was removed [MQTT-3.10.4-3], and at QoS 2 even if it has expired. [MQTT-4.3.3-7]
    */
-  #asSent(
+  #rebuildForResend(
     found: OutgoingMessage,
     entry: Inflight,
     { port }: DeliveryLink,
@@ -812,8 +822,8 @@ export class PersistentSessionDelivery
     const { kind, at, qos } = entry;
     const replayed = kind === 'restoredAssignment' ? this.#deps.replayGrantFor(found) : undefined;
     const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
-    const wasNumbered = (kind === 'replay' || replayed !== undefined) && port.version === 5;
-    if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
+    const hadStreamOffset = (kind === 'replay' || replayed !== undefined) && port.version === 5;
+    if (entry.message !== undefined || at === undefined || !hadStreamOffset) return { message: found, terms };
     return { message: withStreamOffset(found, at.offset, expiryNow(this.#deps.clock, found)), terms };
   }
 
@@ -843,15 +853,15 @@ export class PersistentSessionDelivery
    * Abandons an in-flight message that cannot be resent. At QoS 2, the client may have received it and would treat the
    * next message with that packet id as a duplicate. So the broker sends PUBREL as if PUBREC had arrived.
    */
-  #abandon(entry: Inflight): void {
+  #abandonResend(entry: Inflight): void {
     assert(entry.stage === 'sent', 'only a sent message can be abandoned');
     if (entry.qos === 2) {
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
       const rejection = earlyRejectionOf(entry);
       this.onPubrec(entry.packetId, rejection?.code ?? ReasonCode.success, rejection?.text);
     } else {
-      if (entry.kind === 'subscription') this.#discard(entry.at);
-      this.#settled(entry.packetId);
+      if (entry.kind === 'subscription') this.#rememberDiscarded(entry.at);
+      this.#endDelivery(entry.packetId);
     }
   }
 
@@ -875,38 +885,38 @@ export class PersistentSessionDelivery
 
   /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
   cursors(): number[] {
-    const lowest = this.#positions.lowest();
-    this.#flight?.inflight.lower(lowest, 'subscription');
+    const lowest = this.#unreadOffsets.lowest();
+    this.#sendState?.inflight.lower(lowest, 'subscription');
     return lowest;
   }
 
   /** Like cursors(), but ignores the messages in flight. */
   firstUnread(): number[] {
-    return this.#positions.lowest();
+    return this.#unreadOffsets.lowest();
   }
 
   needed(): number[] {
     const lowest = this.cursors();
     // The session log refers to these offsets.
-    this.#flight?.inflight.lower(lowest, 'group');
-    this.#flight?.inflight.lower(lowest, 'restoredAssignment');
+    this.#sendState?.inflight.lower(lowest, 'group');
+    this.#sendState?.inflight.lower(lowest, 'restoredAssignment');
     return lowest;
   }
 
   committed(cursors: readonly number[]): void {
-    this.#flight?.inflight.committed(cursors);
-    this.#releaseIdleFlight();
+    this.#sendState?.inflight.committed(cursors);
+    this.#releaseIdleSendState();
   }
 
   /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
   offlineSince(shard: number): number | undefined {
-    return this.#positions.offlineSince(shard);
+    return this.#unreadOffsets.offlineSince(shard);
   }
 
   /** Returns the unacknowledged ranges that the session tracks itself, rather than through the offline index. */
   unindexedRanges(): RangesByShard {
-    const unread = [...this.#positions.unindexedRanges()];
-    const inflight = this.#flight?.inflight.ownRanges() ?? [];
+    const unread = [...this.#unreadOffsets.unindexedRanges()];
+    const inflight = this.#sendState?.inflight.ownRanges() ?? [];
     return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
   }
 
@@ -921,14 +931,14 @@ export class PersistentSessionDelivery
    * 0, because the offline index covers only current QoS 1 and 2 subscriptions.
    */
   readBelow(offsets: ReadonlyMap<number, number>): void {
-    this.#positions.readBelow(offsets);
+    this.#unreadOffsets.readBelow(offsets);
   }
 
   /** Queues everything from this position on again. The client must be offline, and no log step may be pending. */
   rewind(from: StoredAt): void {
     assert(this.#link === undefined, 'a rewound session must be disconnected');
-    this.#positions.rewind(from);
-    this.#flight?.inflight.rewind(from);
+    this.#unreadOffsets.rewind(from);
+    this.#sendState?.inflight.rewind(from);
   }
 
   /**
@@ -936,25 +946,25 @@ export class PersistentSessionDelivery
    * of the cursor: a restored session never starts before the log does.
    */
   dropBelow(offsets: readonly number[]): void {
-    this.#positions.dropBelow(offsets);
+    this.#unreadOffsets.dropBelow(offsets);
     for (const entry of this.unacknowledged())
       if (entry.at && entry.at.offset < (offsets[entry.at.shard] ?? 0)) this.#inflight.markDropped(entry);
   }
 
   dropAll(): void {
-    this.#positions.dropBelow(this.#deps.log.ends());
+    this.#unreadOffsets.dropBelow(this.#deps.log.ends());
     for (const entry of this.unacknowledged()) this.#inflight.markDropped(entry);
   }
 
   // The state that a restart or a migration needs.
 
   get nextPacketId(): number {
-    return this.#flight?.inflight.nextPacketId ?? this.#nextPacketId;
+    return this.#sendState?.inflight.nextPacketId ?? this.#nextPacketId;
   }
 
   /** Whether a restored session needs more than `nextPacketId` to continue with the same range of ids. */
   get holdsPacketIds(): boolean {
-    return this.#flight?.inflight.holdsPacketIds === true;
+    return this.#sendState?.inflight.holdsPacketIds === true;
   }
 
   /** The packet id with which the session must continue after a crash. */
@@ -964,14 +974,14 @@ export class PersistentSessionDelivery
 
   /** Whether the session log has the current stage of every QoS 2 message. */
   get isLogged(): boolean {
-    for (const { stage } of this.#flight?.inflight.values() ?? [])
+    for (const { stage } of this.#sendState?.inflight.values() ?? [])
       if (stage === 'unsent' || stage === 'releasing') return false;
     return true;
   }
 
   /** Whether a replay is waiting for the session log to record a message before it can advance. */
-  get holdsReplays(): boolean {
-    for (const { kind, stage, hasLogWriteFailed } of this.#flight?.inflight.values() ?? [])
+  get blocksReplays(): boolean {
+    for (const { kind, stage, hasLogWriteFailed } of this.#sendState?.inflight.values() ?? [])
       if (kind === 'replay' && stage === 'unsent' && !hasLogWriteFailed) return true;
     return false;
   }
@@ -983,15 +993,20 @@ export class PersistentSessionDelivery
 
   saveInflight(): SavedInflight | undefined {
     assert(this.#link === undefined, 'a saved session must be disconnected');
-    return this.canSaveInflight ? (this.#flight ?? this.#begin()).inflight.save(this.firstUnread()) : undefined;
+    return this.canSaveInflight
+      ? (this.#sendState ?? this.#createSendState()).inflight.save(this.firstUnread())
+      : undefined;
   }
 
   /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
   unackedRanges(): readonly UnreadRange[] {
     assert(this.#link === undefined, 'a migrating session must be disconnected');
-    const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
+    const byShard = groupByShard([
+      ...this.#unreadOffsets.unreadRanges(),
+      ...(this.#sendState?.inflight.ownRanges() ?? []),
+    ]);
     return [...byShard].flatMap(([shard, ranges]) => {
-      ranges.coalesce(RANGES_MOVED_MAX);
+      ranges.coalesce(MIGRATED_RANGES_MAX);
       return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
     });
   }
@@ -999,29 +1014,29 @@ export class PersistentSessionDelivery
   /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
   sentBelow(): number[] {
     const below: number[] = [];
-    for (const { qos, kind, at } of this.#flight?.inflight.values() ?? [])
+    for (const { qos, kind, at } of this.#sendState?.inflight.values() ?? [])
       if (qos === 1 && kind === 'subscription') below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
     return Array.from(below, (offset) => offset ?? 0);
   }
 
   /** Returns the QoS 2 deliveries for a session log snapshot. */
   qos2Snapshot(): Iterable<QoS2SnapshotEntry> {
-    return this.#flight?.inflight.qos2Snapshot() ?? [];
+    return this.#sendState?.inflight.qos2Snapshot() ?? [];
   }
 
   /** Yields the positions of all stored messages whose handshake is incomplete, including those of share groups. */
   *inflightPositions(): Generator<StoredAt> {
-    for (const { at } of this.#flight?.inflight.values() ?? []) if (at !== undefined) yield at;
+    for (const { at } of this.#sendState?.inflight.values() ?? []) if (at !== undefined) yield at;
   }
 
   /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
   resentOffsets(shard: number): ReadonlySet<number> {
-    return new Set(this.#flight?.inflight.restoredAssignments(shard));
+    return new Set(this.#sendState?.inflight.restoredAssignments(shard));
   }
 
   /** See DurableInflight. */
   resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
-    return this.#flight?.inflight.resumeReplay(subscription, replay, terms);
+    return this.#sendState?.inflight.resumeReplay(subscription, replay, terms);
   }
 
   /** Records that the next recovery must forget what the replays have sent. Resolves with whether that is stored. */
@@ -1037,30 +1052,30 @@ export class PersistentSessionDelivery
   // Status.
 
   get inflight(): number {
-    return this.#flight === undefined ? 0 : this.#flight.inflight.size;
+    return this.#sendState === undefined ? 0 : this.#sendState.inflight.size;
   }
 
   get waiting(): SessionDelivery['waiting'] {
-    return { messages: this.#positions.waiting(this.#deps.reader.counter), isFull: false };
+    return { messages: this.#unreadOffsets.waiting(this.#deps.reader.counter), isFull: false };
   }
 
   oldestWaiting(): Promise<number | undefined> {
     const inflight: number[] = []; // sparse: the lowest offset by shard
-    this.#flight?.inflight.lower(inflight, 'subscription');
-    const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#positions.firstWaiting()];
+    this.#sendState?.inflight.lower(inflight, 'subscription');
+    const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#unreadOffsets.firstWaiting()];
     return oldestPublishTime(places, this.#deps, this.consumer);
   }
 
   contents(): QueueContents {
     const inflight = this.#unreceived().map(({ message, at, terms, qos }) => ({ message, at, terms, qos }));
     const grantFor = (message: OutgoingMessage, at: StoredAt) => this.#queuedGrant(message, at);
-    const unread = groupByShard(this.#positions.unreadRanges());
+    const unread = groupByShard(this.#unreadOffsets.unreadRanges());
     return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
   }
 
   /** Returns the in-flight messages of the session's backlog. A share group takes back its QoS 1 messages. */
   unacknowledged(): readonly Inflight[] {
-    if (this.#flight === undefined) return NOTHING_TO_RESEND;
+    if (this.#sendState === undefined) return NOTHING_TO_RESEND;
     return this.#unreceived().filter(
       ({ isDropped, qos, assignment }) => !isDropped && (qos === 2 || assignment?.kind !== 'group'),
     );
@@ -1077,12 +1092,12 @@ export class PersistentSessionDelivery
     for (const entry of this.#unreceived()) {
       if (entry.topicName !== undefined || entry.at === undefined) continue;
       const read = await this.#deps.reader.readAt(entry.at, this.consumer);
-      if (read !== undefined && read !== 'deleted') this.#flight?.inflight.setTopicName(entry, read.topicName);
+      if (read !== undefined && read !== 'deleted') this.#sendState?.inflight.setTopicName(entry, read.topicName);
     }
   }
 
   #unreceived(): Inflight[] {
-    return [...(this.#flight?.inflight.values() ?? [])].filter(isUnreceived);
+    return [...(this.#sendState?.inflight.values() ?? [])].filter(isUnreceived);
   }
 }
 
