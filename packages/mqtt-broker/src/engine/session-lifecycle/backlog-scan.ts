@@ -136,7 +136,7 @@ export class BacklogScan {
     const filters = index.filtersOf(topicName).flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
     for (const group of shareDispatcher.isCoordinator ? index.groupsMatching(topicName) : []) {
       const backlog = shareDispatcher.backlogOf(group);
-      if (backlog.isDurable) filters.push(backlog.places);
+      if (backlog.isDurable) filters.push(backlog.offlineOffsets);
     }
     return filters;
   }

@@ -209,7 +209,7 @@ export class IndexCheckpoints {
     for (const checkpoint of this.#forGroups) {
       const ranges = this.#usable(checkpoint)?.rangesOf('group', backlog.consumer, cursors);
       if (ranges === undefined) continue;
-      this.#deps.offlineIndex.restore(backlog.places, ranges);
+      this.#deps.offlineIndex.restore(backlog.offlineOffsets, ranges);
       this.scanFrom(cursors, checkpoint.index);
       return;
     }

@@ -64,7 +64,7 @@ export class DelegatedShards {
     const { shard, progress } = frame;
     const group = index.groupOf(frame);
     const isReady = !this.#isClosed && coordinator.epoch === cluster.firstListed && shards.current.includes(shard);
-    if (group === undefined || !isReady || shareDispatcher.find(frame)?.holds(shard)) {
+    if (group === undefined || !isReady || shareDispatcher.find(frame)?.isDelegatedHere(shard)) {
       coordinator.send(FrameType.delegation, encodeDelegation({ is: 'release', id, progress }));
       return;
     }
@@ -128,7 +128,7 @@ export class DelegatedShards {
     shareDispatcher.resume(backlog, shard);
     // The next generation of shards waits for the report that covers the end of this one.
     const isAwaited = !shards.current.includes(shard) && reported.end < (ends()[shard] ?? 0);
-    const isActive = isAwaited || reported.changes !== backlog.changes;
+    const isActive = isAwaited || reported.changes !== backlog.progressVersion;
     if (clock.now() - reported.atMs >= (isActive ? REPORT_MS.active : REPORT_MS.idle))
       this.#report(held, isActive ? 'progress' : 'idle');
   }
@@ -139,7 +139,7 @@ export class DelegatedShards {
     if (is !== 'release' && !coordinator.isHeard && !returned) return; // the reports would accumulate
     for (const { offset } of returned ?? []) backlog.settle({ shard, offset });
     const progress = backlog.progressOf(shard);
-    held.reported = { atMs: this.#deps.clock.now(), changes: backlog.changes, end: progress.end };
+    held.reported = { atMs: this.#deps.clock.now(), changes: backlog.progressVersion, end: progress.end };
     coordinator.send(FrameType.delegation, encodeDelegation({ is, id, progress, returned }), 'while-heard', onSent);
   }
 

@@ -14,7 +14,7 @@ it('skips no message of a renumbered shard, or at an offset that the log has reu
     await record.load(ends);
     return record;
   };
-  const backlog = { name, deliveredAhead: () => ({ to: [9, 5], left: [[], [1, 4]] }) };
+  const backlog = { name, progressForSuccessor: () => ({ to: [9, 5], left: [[], [1, 4]] }) };
   await (await start(['a', 'b'], [9, 9])).leave({
     owners: () => [backlog as never],
     hasAllCursors: true,
@@ -33,7 +33,7 @@ it('stores 250,000 scattered open offsets, in a form that an earlier release rea
   const meta = createMemoryMeta({ clock });
   const deps = { tenant: 't', clock, logger: nullLogger, shards: { ids: ['a'] as never }, mayPack: () => true };
   const left = Array.from({ length: 250_000 }, (_, i) => 1e9 + 1000 * i + (((i * i) % 99_991) % 1000));
-  const backlog = { name, deliveredAhead: () => ({ to: [2e9], left: [left.toReversed()] }) };
+  const backlog = { name, progressForSuccessor: () => ({ to: [2e9], left: [left.toReversed()] }) };
   const record = new HandoverRecord(meta, deps);
   await record.load([2e9]);
   await record.leave({ owners: () => [backlog as never], hasAllCursors: true, isReleased: () => false });

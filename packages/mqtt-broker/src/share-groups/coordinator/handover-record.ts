@@ -197,7 +197,7 @@ function collect(groupCoordinator: Coordinator, earlier: Entries): Entries {
     [...earlier].filter(([key]) => !groupCoordinator.hasAllCursors || groupCoordinator.isReleased(nameOf(key))),
   );
   for (const backlog of groupCoordinator.owners()) {
-    const delivered = backlog.deliveredAhead();
+    const delivered = backlog.progressForSuccessor();
     const last = backlog.isKeyed ? earlier.get(keyOf(backlog.name)) : undefined;
     if (delivered !== undefined) entries.set(keyOf(backlog.name), entryOf(backlog, delivered));
     else if (last && isCurrent(backlog, last) && isUncommitted(backlog, last)) entries.set(keyOf(backlog.name), last);

@@ -153,7 +153,7 @@ export class ShardDelegation {
     );
     let isMoving = false;
     for (const backlog of shareDispatcher.backlogs()) {
-      if (backlog.committedAt === undefined || !backlog.arrive()) continue;
+      if (backlog.committedAt === undefined || !backlog.tryGoOnline()) continue;
       const placements = this.#placements.get(backlog) ?? [];
       this.#placements.set(backlog, placements);
       const isQueue = backlog.queue.isParallel;

@@ -20,7 +20,7 @@ async function groupWithRetries(retries: number, others = 0) {
   const sent: GroupAssignment[] = [];
   const inboxes = { canTake: () => true, offer: (_: unknown, one: GroupAssignment) => sent.push(one) && 'taken' };
   const wake = () => queue.dispatchWaiting();
-  const source = { name, group, canReread: true, reread, settle, assign: () => {}, moved: () => {}, wake };
+  const source = { name, group, canReread: true, reread, settle, assign: () => {}, onCursorMoved: () => {}, wake };
   const deps = { clock, logger: { warn }, inboxes, stats: { discards: { record } } };
   const node = { isPaused: false, bufferedBytes: 0, scheduled: others };
   const queue: GroupQueue = new GroupQueue(source as never, deps as never, node);

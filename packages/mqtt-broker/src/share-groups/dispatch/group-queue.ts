@@ -135,11 +135,11 @@ interface QueueSource {
   readonly returnJob: ((shard: number, job: ReturnedJob) => boolean) | undefined;
   reread(at: StoredAt): Promise<Reread>;
   unsettledPositions(): (at: StoredAt) => boolean;
-  claim<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[];
+  excludeFromReads<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[];
   assign(at: StoredAt | undefined): void;
   settle(at: StoredAt | undefined): void;
   /** Called when a cursor may have advanced. */
-  moved(shard: number): void;
+  onCursorMoved(shard: number): void;
   /** Requests a call of dispatchWaiting(). */
   wake(): void;
 }
@@ -629,7 +629,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   transferred(item: GroupMessage): void {
     const { at } = item;
     this.#source.settle(at);
-    if (at !== undefined) this.#source.moved(at.shard);
+    if (at !== undefined) this.#source.onCursorMoved(at.shard);
     else if (item.isLoaded) this.unlogged.delete(item.message);
   }
 
@@ -934,7 +934,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       const isDelayed = record.status.state === 'waiting' && record.status.delayMs > 0 && !record.isUnlogged;
       if (at !== undefined && isDelayed && !adopted.has(id)) known.push({ id, at, record });
     }
-    for (const { id, at, record } of this.#source.claim(known))
+    for (const { id, at, record } of this.#source.excludeFromReads(known))
       if (record === undefined) this.#assignAdopted(adopted.take(id));
       else this.#restoreRetry(Object.assign(new GroupMessage(undefined, at, this.#sequence++, this), { id }), record);
   }

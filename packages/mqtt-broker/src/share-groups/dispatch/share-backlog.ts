@@ -1,14 +1,25 @@
-// Holds the messages of one share group that have not been dispatched to a member yet, or must be redispatched.
+// Tracks which messages one share group has yet to settle, and computes its cursors from them. The group's GroupQueue
+// (`queue`) chooses the members and handles their outcomes.
 //
 // While a member has capacity, messages are dispatched immediately and nothing is queued. Otherwise, a group with a
 // persistent member falls back to the log, like a persistent session (persistent-session-delivery.ts). Any other group
 // uses a bounded in-memory queue.
 //
+// Objects:
+//   - `#role` says whether the group queues in `memoryQueue` (*volatile*) or reads the log (*durable*), as its
+//     coordinator or as the delegate for some shards.
+//   - `#unreadOffsets` lists what is still to be read from the log.
+//   - `#assigned` has the offsets that the GroupQueue has taken: those with a member, and those that wait for one, for
+//     a retry or for their dead letter.
+//   - `#settledAhead` has the offsets above the cursor that reads skip, such as those that were settled under an
+//     earlier coordinator or a delegate. In it and in a ShardProgress, `left` lists single offsets that are unsettled.
+//
 // Invariants:
-//   - Each matching stored message is assigned to one member, settled, returned or unread. The committed cursor is the
-//     lowest offset that is assigned, returned or unread, so a crash causes redelivery rather than loss.
-//   - Returned messages are dispatched before new messages.
-//   - A shard that is not local (shard-state.ts) is suspended: its cursor follows its recorded progress.
+//   - Each matching stored message is unread, assigned or settled. The committed cursor is the lowest offset that is
+//     unread or assigned, so a crash causes redelivery rather than loss.
+//   - A message that a member returns stays assigned, and is dispatched before new messages.
+//   - A shard that is not local (shard-state.ts) is *suspended*: this broker does not read it, and its cursor follows
+//     its recorded progress.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
@@ -55,7 +66,7 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly storesAll: boolean;
 }
 
-interface Node extends NodeQueueState {
+interface NodeState extends NodeQueueState {
   readonly wake: (backlog: ShareBacklog) => void;
 }
 
@@ -64,9 +75,9 @@ type Role =
   /** The group has no cursor, and queues in memory. */
   | { readonly kind: 'volatile' }
   /** Reads the log and commits the cursors. `since` is the group's start offset, by message shard. */
-  | { readonly kind: 'coordinator'; readonly positions: UnreadOffsetTracker; readonly since: readonly number[] }
+  | { readonly kind: 'coordinator'; readonly unreadOffsets: UnreadOffsetTracker; readonly since: readonly number[] }
   /** Reads the shards that the coordinator has delegated to this broker. */
-  | { readonly kind: 'delegate'; readonly positions: UnreadOffsetTracker; readonly shards: Set<number> };
+  | { readonly kind: 'delegate'; readonly unreadOffsets: UnreadOffsetTracker; readonly shards: Set<number> };
 
 interface SuspendedShard {
   state: Exclude<ShardState, typeof LOCAL>;
@@ -112,12 +123,12 @@ export class ShareBacklog implements CursorOwner {
   /** The group's entry in the subscription index. It is replaced if the group was temporarily empty. */
   group: SharedGroup<GroupMember>;
   readonly queue: GroupQueue;
-  readonly waiting: SubscriberQueue<WaitingMessage>;
+  readonly memoryQueue: SubscriberQueue<WaitingMessage>;
   readonly #assigned = new OffsetSets();
   /** The number of assigned or returned messages that are not in the log. */
   #assignedInMemory = 0;
   #role: Role = { kind: 'volatile' };
-  #deliveredAhead = NONE_DELIVERED;
+  #settledAhead = NONE_DELIVERED;
   /** Selects the messages that an earlier change of the queue's filter has deleted. */
   isDeleted: MessagePredicate | undefined;
   /** The last change of the queue's filter that this progress reflects. */
@@ -127,20 +138,20 @@ export class ShareBacklog implements CursorOwner {
   reader: ShardReader | undefined;
   readonly #suspended = new Map<number, SuspendedShard>();
   /** Increases when the progress of a shard changes. */
-  changes = 0;
-  readonly #node: Node;
+  progressVersion = 0;
+  readonly #node: NodeState;
   /** Whether the dispatcher has removed the group, so that it needs no offsets. */
   isEnded = false;
   /** Set once this broker is the delegate of a declared queue. */
   returnJob: ((shard: number, job: ReturnedJob) => boolean) | undefined;
-  readonly places: FilterOffsets = new GroupOffsets(this);
+  readonly offlineOffsets: FilterOffsets = new GroupOffsets(this);
 
-  constructor(group: SharedGroup<GroupMember>, deps: ShareBacklogDeps, node: Node) {
+  constructor(group: SharedGroup<GroupMember>, deps: ShareBacklogDeps, node: NodeState) {
     this.consumer = consumerOfGroup(deps.options.tenant, group);
     this.name = { group: group.group, filter: group.filter };
     this.shareName = shareName(group);
     this.group = group;
-    this.waiting = new SubscriberQueue(deps);
+    this.memoryQueue = new SubscriberQueue(deps);
     this.#deps = deps;
     this.#node = node;
     this.queue = new GroupQueue(this, deps, node);
@@ -155,8 +166,8 @@ export class ShareBacklog implements CursorOwner {
     return this.group.strategy.keyOf !== undefined;
   }
 
-  get #positions(): UnreadOffsetTracker | undefined {
-    return this.#role.kind === 'volatile' ? undefined : this.#role.positions;
+  get #unreadOffsets(): UnreadOffsetTracker | undefined {
+    return this.#role.kind === 'volatile' ? undefined : this.#role.unreadOffsets;
   }
 
   #startOf(shard: number): number {
@@ -168,23 +179,23 @@ export class ShareBacklog implements CursorOwner {
   }
 
   get hasUnoffered(): boolean {
-    return this.waiting.length > 0 || this.hasUnread;
+    return this.memoryQueue.length > 0 || this.hasUnread;
   }
 
   /**
-   * Switches the group's backlog from memory to the log. `ahead` lists the messages above `positions` that members have
-   * already received.
+   * Switches the group's backlog from memory to the log. `settledAhead` lists the messages above `startOffsets` that
+   * members have already received.
    */
-  becomeDurable(positions: readonly number[], deliveredAhead = NONE_DELIVERED): void {
-    this.#role = { kind: 'coordinator', positions: this.#openPositions(positions), since: positions };
+  becomeDurable(startOffsets: readonly number[], settledAhead = NONE_DELIVERED): void {
+    this.#role = { kind: 'coordinator', unreadOffsets: this.#createUnreadOffsets(startOffsets), since: startOffsets };
     this.cursorState = 'kept';
-    this.#deliveredAhead = deliveredAhead;
+    this.#settledAhead = settledAhead;
   }
 
-  #openPositions(offsets: readonly number[]): UnreadOffsetTracker {
+  #createUnreadOffsets(offsets: readonly number[]): UnreadOffsetTracker {
     const { log, offlineIndex } = this.#deps;
     assert(this.#role.kind === 'volatile', 'the group must not have a cursor yet');
-    return new UnreadOffsetTracker(offsets, { ...log, places: offlineIndex.of(() => [this.places]) });
+    return new UnreadOffsetTracker(offsets, { ...log, places: offlineIndex.of(() => [this.offlineOffsets]) });
   }
 
   get isDelegate(): boolean {
@@ -194,17 +205,21 @@ export class ShareBacklog implements CursorOwner {
   /** Takes a shard to dispatch on behalf of the coordinator, which commits the cursors. */
   acceptDelegation(shard: number, progress: ShardProgress): void {
     if (this.#role.kind !== 'delegate') {
-      this.#role = { kind: 'delegate', positions: this.#openPositions(this.#deps.log.ends()), shards: new Set() };
-      this.#role.positions.arrive();
+      this.#role = {
+        kind: 'delegate',
+        unreadOffsets: this.#createUnreadOffsets(this.#deps.log.ends()),
+        shards: new Set(),
+      };
+      this.#role.unreadOffsets.arrive();
       this.cursorState = 'suspended';
       this.queue.history.isStored = false;
     }
     this.#role.shards.add(shard);
-    this.#record(shard, { state: AWAITING_EARLIER, progress, isIdle: false });
+    this.#setSuspended(shard, { state: AWAITING_EARLIER, progress, isIdle: false });
   }
 
   /** Returns whether the shard is delegated to this broker. */
-  holds(shard: number): boolean {
+  isDelegatedHere(shard: number): boolean {
     return this.#role.kind === 'delegate' && this.#role.shards.has(shard);
   }
 
@@ -226,7 +241,7 @@ export class ShareBacklog implements CursorOwner {
     const suspended = this.#suspended.get(shard);
     if (suspended !== undefined) suspended.state = state;
     else {
-      this.#record(shard, { state, progress: this.#unassignedIn(shard, end), isIdle: false });
+      this.#setSuspended(shard, { state, progress: this.#unassignedIn(shard, end), isIdle: false });
       this.moveTo({ shard, offset: Number.MAX_SAFE_INTEGER });
     }
   }
@@ -236,7 +251,7 @@ export class ShareBacklog implements CursorOwner {
     const state = this.stateOf(shard);
     assert(state.kind === 'delegated', 'only a delegated shard has reports');
     const before = this.unassignedProgressOf(shard);
-    this.#record(shard, { state, ...report });
+    this.#setSuspended(shard, { state, ...report });
     if (returned.length === 0) return;
     // A job that was running during a forced move also runs a second time, and only one outcome may count.
     const wasOpen = isOpenIn(before);
@@ -252,24 +267,24 @@ export class ShareBacklog implements CursorOwner {
     return delegated.reduce((sum, { progress }) => sum + progress.left.length, 0);
   }
 
-  #record(shard: number, suspended: SuspendedShard): void {
+  #setSuspended(shard: number, suspended: SuspendedShard): void {
     const { left, unread, end } = suspended.progress;
     this.#suspended.set(shard, suspended);
-    this.#deliveredAhead = this.#deliveredAhead.with(shard, { to: unread[0]?.from ?? end, left });
+    this.#settledAhead = this.#settledAhead.with(shard, { to: unread[0]?.from ?? end, left });
   }
 
   /** Cancels a move. Returns whether the shard was suspended and has become local. */
   resume(shard: number): boolean {
     if (this.stateOf(shard).kind === 'draining') this.suspend(shard, AWAITING_EARLIER);
     const progress = this.#suspended.get(shard)?.progress;
-    if (progress === undefined || this.#deps.log.endOf(shard) < progress.end || this.#awaitsEarlier(shard))
+    if (progress === undefined || this.#deps.log.endOf(shard) < progress.end || this.#awaitsEarlierShard(shard))
       return false;
     assertShardTransition(this.stateOf(shard), LOCAL);
-    const positions = this.#positions;
-    assert(positions?.isOffline === false, 'a suspended shard requires an online group');
-    positions.leave();
-    for (const range of this.#rangesOf(shard, progress)) positions.takeOver(range);
-    positions.arrive();
+    const unreadOffsets = this.#unreadOffsets;
+    assert(unreadOffsets?.isOffline === false, 'a suspended shard requires an online group');
+    unreadOffsets.leave();
+    for (const range of this.#rangesOf(shard, progress)) unreadOffsets.takeOver(range);
+    unreadOffsets.arrive();
     this.#suspended.delete(shard);
     return true;
   }
@@ -277,11 +292,11 @@ export class ShareBacklog implements CursorOwner {
   /** Returns whether the message's shard is suspended. Suspends it if an earlier generation must be finished first. */
   skips({ shard, offset }: StoredAt): boolean {
     if (this.#suspended.size === 0) return false;
-    if (!this.#suspended.has(shard) && this.#awaitsEarlier(shard)) this.suspend(shard, AWAITING_EARLIER, offset);
+    if (!this.#suspended.has(shard) && this.#awaitsEarlierShard(shard)) this.suspend(shard, AWAITING_EARLIER, offset);
     return this.#suspended.has(shard);
   }
 
-  #awaitsEarlier(shard: number): boolean {
+  #awaitsEarlierShard(shard: number): boolean {
     for (const other of this.#suspended.keys())
       if (this.#deps.log.order.precedes(other, shard) && !this.hasFinished(other)) return true;
     return false;
@@ -308,9 +323,9 @@ export class ShareBacklog implements CursorOwner {
   }
 
   #unassignedIn(shard: number, dispatched = this.#deps.log.endOf(shard)): ShardProgress {
-    const ranges = [...(this.#positions?.unreadRanges() ?? [])].filter((range) => range.shard === shard);
+    const ranges = [...(this.#unreadOffsets?.unreadRanges() ?? [])].filter((range) => range.shard === shard);
     const end = Math.max(dispatched, this.#startOf(shard), ranges.at(-1)?.to ?? 0);
-    const ahead = this.#deliveredAhead.from({ shard, offset: ranges[0]?.offset ?? end });
+    const ahead = this.#settledAhead.from({ shard, offset: ranges[0]?.offset ?? end });
     const unread = ranges.flatMap(({ offset, to }) => (to > ahead.to ? { from: Math.max(offset, ahead.to), to } : []));
     return { left: ahead.left, unread, end: Math.max(end, ahead.to) };
   }
@@ -324,7 +339,7 @@ export class ShareBacklog implements CursorOwner {
   /** Returns the lowest offset of each shard that is neither assigned nor settled. */
   #lowestUnassigned(): number[] {
     // This broker's read position may still be below the group's start offset.
-    const lowest = this.#positions?.lowest().map((offset, shard) => Math.max(offset, this.#startOf(shard))) ?? [];
+    const lowest = this.#unreadOffsets?.lowest().map((offset, shard) => Math.max(offset, this.#startOf(shard))) ?? [];
     for (const [shard, { progress }] of this.#suspended)
       lowest[shard] = progress.left[0] ?? progress.unread[0]?.from ?? progress.end;
     return lowest;
@@ -332,7 +347,7 @@ export class ShareBacklog implements CursorOwner {
 
   /** Returns whether a record in an unread range is a message that the group has yet to deliver. */
   isQueued(message: OutgoingMessage, at: StoredAt): boolean {
-    return !this.#deliveredAhead.has(at) && this.#matches(message, at);
+    return !this.#settledAhead.has(at) && this.#matches(message, at);
   }
 
   #matches(message: OutgoingMessage, at: StoredAt): boolean {
@@ -343,23 +358,23 @@ export class ShareBacklog implements CursorOwner {
   /** Returns the unsettled messages that are not in the log, oldest first, without resent dead letters. */
   unloggedMessages(): OutgoingMessage[] {
     const messages = [...this.queue.unlogged];
-    for (let i = 0, next = this.waiting.at(0); next !== undefined; next = this.waiting.at(++i))
+    for (let i = 0, next = this.memoryQueue.at(0); next !== undefined; next = this.memoryQueue.at(++i))
       messages.push(next.message);
     return messages;
   }
 
   settledOffsets(): DeliveredOffsetsByShard {
-    return this.#deliveredAhead.offsetsWith(this.#lowestUnassigned(), this.#assigned.values());
+    return this.#settledAhead.offsetsWith(this.#lowestUnassigned(), this.#assigned.values());
   }
 
   /** Returns the messages above the cursor that members have received, or undefined if there are none. */
-  deliveredAhead(): DeliveredOffsetsByShard | undefined {
-    if (!this.isDurable || (!this.hasAssigned && this.#deliveredAhead === NONE_DELIVERED)) return undefined;
-    const deliveredAhead = this.settledOffsets();
+  progressForSuccessor(): DeliveredOffsetsByShard | undefined {
+    if (!this.isDurable || (!this.hasAssigned && this.#settledAhead === NONE_DELIVERED)) return undefined;
+    const settled = this.settledOffsets();
     const cursors = this.cursors();
-    const { to, left } = deliveredAhead;
+    const { to, left } = settled;
     const hasSettled = to.some((end, shard) => end - (cursors[shard] ?? end) > (left[shard]?.length ?? 0));
-    return hasSettled || this.queue.hasJobsToResume ? deliveredAhead : undefined;
+    return hasSettled || this.queue.hasJobsToResume ? settled : undefined;
   }
 
   /**
@@ -377,40 +392,40 @@ export class ShareBacklog implements CursorOwner {
 
   /** If the group is offline, returns the offset from which it relies on the offline index. */
   offlineSince(shard: number): number | undefined {
-    return this.#positions?.offlineSince(shard);
+    return this.#unreadOffsets?.offlineSince(shard);
   }
 
   /** Takes the group online if a member is connected. Returns whether the group is online. */
-  arrive(): boolean {
-    if (this.#positions?.isOffline !== true) return true;
+  tryGoOnline(): boolean {
+    if (this.#unreadOffsets?.isOffline !== true) return true;
     if (!this.group.members.some(({ session }) => session.isConnected)) return false;
-    this.#positions.arrive();
+    this.#unreadOffsets.arrive();
     return true;
   }
 
   /** Returns whether the group is caught up on the shard. If not, its messages are read from the log later. */
   isLive(shard: number): boolean {
-    return this.#positions === undefined || this.#positions.isLive(shard);
+    return this.#unreadOffsets === undefined || this.#unreadOffsets.isLive(shard);
   }
 
   markUnread(at: StoredAt): void {
-    assert(this.#positions !== undefined, 'unread messages require a durable group');
-    this.#positions.markUnread(at);
-    this.changes++;
+    assert(this.#unreadOffsets !== undefined, 'unread messages require a durable group');
+    this.#unreadOffsets.markUnread(at);
+    this.progressVersion++;
   }
 
   /** Whether the log has unread messages for the group. */
   get hasUnread(): boolean {
-    if (this.#positions === undefined) return false;
-    if (this.#positions.hasUnread) return true;
+    if (this.#unreadOffsets === undefined) return false;
+    if (this.#unreadOffsets.hasUnread) return true;
     const { endOf } = this.#deps.log;
-    return this.#positions.isOffline && this.#positions.lowest().some((offset, shard) => offset < endOf(shard));
+    return this.#unreadOffsets.isOffline && this.#unreadOffsets.lowest().some((offset, shard) => offset < endOf(shard));
   }
 
   /** Returns the next range of the log to read. A waiting retry may hold the cursor far behind, so settled records are skipped. */
   next(): UnreadRange | undefined {
-    for (let range = this.#positions?.next(); range !== undefined; range = this.#positions?.next()) {
-      const offset = this.#deliveredAhead.nextOpen(range);
+    for (let range = this.#unreadOffsets?.next(); range !== undefined; range = this.#unreadOffsets?.next()) {
+      const offset = this.#settledAhead.nextOpen(range);
       if (offset === range.offset) return range;
       this.moveTo({ shard: range.shard, offset });
     }
@@ -420,23 +435,23 @@ export class ShareBacklog implements CursorOwner {
   /** Returns a test for the records that are assigned or may be unread. It is valid until the next dispatch. */
   unsettledPositions(): (at: StoredAt) => boolean {
     const lowest = this.#lowestUnassigned();
-    return (at) => this.#assigned.has(at) || (at.offset >= (lowest[at.shard] ?? 0) && !this.#deliveredAhead.has(at));
+    return (at) => this.#assigned.has(at) || (at.offset >= (lowest[at.shard] ?? 0) && !this.#settledAhead.has(at));
   }
 
   /**
    * Lets the reader skip these records, as far as the recorded progress reaches, and returns them in order. The caller
    * must assign them. Call before the group reads.
    */
-  claim<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[] {
+  excludeFromReads<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[] {
     return [...new Set(jobs.map(({ at }) => at.shard))].flatMap((shard) => {
-      let { to, left } = this.#deliveredAhead.from({ shard, offset: this.#startOf(shard) });
+      let { to, left } = this.#settledAhead.from({ shard, offset: this.#startOf(shard) });
       const open = new Set(left);
       const claimed: Job[] = [];
       for (const job of jobs.filter(({ at }) => at.shard === shard).sort((a, b) => a.at.offset - b.at.offset)) {
         if (job.at.offset === to && to < this.#deps.log.endOf(shard)) open.add(to++);
         if (open.delete(job.at.offset)) claimed.push(job);
       }
-      this.#deliveredAhead = this.#deliveredAhead.with(shard, { to, left: [...open] });
+      this.#settledAhead = this.#settledAhead.with(shard, { to, left: [...open] });
       return claimed;
     });
   }
@@ -453,7 +468,7 @@ export class ShareBacklog implements CursorOwner {
 
   async reread(at: StoredAt): Promise<Reread> {
     const { reader } = this.#deps;
-    if (this.isDelegate && !this.holds(at.shard)) return 'absent'; // the coordinator has it again
+    if (this.isDelegate && !this.isDelegatedHere(at.shard)) return 'absent'; // the coordinator has it again
     try {
       const page = await reader.read(at.shard, { from: at.offset, maxRecords: 1, consumer: this.consumer });
       const [first] = page.messages;
@@ -467,12 +482,12 @@ export class ShareBacklog implements CursorOwner {
   }
 
   endOfRange(from: StoredAt): number | undefined {
-    return this.#positions?.endOfRange(from);
+    return this.#unreadOffsets?.endOfRange(from);
   }
 
   moveTo(at: StoredAt): void {
-    this.#positions?.moveTo(at);
-    this.changes++;
+    this.#unreadOffsets?.moveTo(at);
+    this.progressVersion++;
   }
 
   /** Whether members have unacknowledged stored messages. */
@@ -484,8 +499,8 @@ export class ShareBacklog implements CursorOwner {
     return this.#assigned.countOf(shard) > 0;
   }
 
-  moved(shard: number): void {
-    this.changes++;
+  onCursorMoved(shard: number): void {
+    this.progressVersion++;
     this.#deps.cursors.moved(this, shard);
   }
 
@@ -496,14 +511,14 @@ export class ShareBacklog implements CursorOwner {
   /** Returns the publish time of the oldest waiting message that is not in the log, or Infinity. */
   oldestInMemoryAtMs(): number {
     let oldest = this.queue.oldestRetriedDeadLetter?.publishedAtMs || Number.POSITIVE_INFINITY;
-    oldest = Math.min(oldest, this.waiting.peek()?.message.publishedAtMs ?? oldest);
+    oldest = Math.min(oldest, this.memoryQueue.peek()?.message.publishedAtMs ?? oldest);
     for (const { at, message } of this.queue.waiting())
       if (at === undefined) oldest = Math.min(oldest, message.publishedAtMs);
     return oldest;
   }
 
   assign(at: StoredAt | undefined): void {
-    this.changes++;
+    this.progressVersion++;
     if (at !== undefined) this.#assigned.add(at);
     else this.#assignedInMemory++;
   }
@@ -515,8 +530,8 @@ export class ShareBacklog implements CursorOwner {
 
   /** Returns the unread ranges, without the messages that were settled before this broker took over the group. */
   #unsettledRanges(): UnreadRange[] {
-    const ranges = [...(this.#positions?.unreadRanges() ?? [])];
-    if (this.#deliveredAhead === NONE_DELIVERED) return ranges;
+    const ranges = [...(this.#unreadOffsets?.unreadRanges() ?? [])];
+    if (this.#settledAhead === NONE_DELIVERED) return ranges;
     return [...new Set(ranges.map(({ shard }) => shard))].flatMap((shard) =>
       this.#rangesOf(shard, this.#unassignedIn(shard)),
     );
@@ -524,19 +539,22 @@ export class ShareBacklog implements CursorOwner {
 
   /** The number of unsettled messages outside the log, including resent dead letters. */
   get inMemory(): number {
-    return this.waiting.length + this.#assignedInMemory;
+    return this.memoryQueue.length + this.#assignedInMemory;
   }
 
   /** Locates the stored messages that no member has acknowledged. */
   contents(): GroupContents {
     const unread = this.#unsettledRanges();
     const delegated: number[] = [];
-    const isConsumed = this.group.members.some(({ session }) => session.isConnected);
+    const hasConnectedMember = this.group.members.some(({ session }) => session.isConnected);
     for (const [shard, { state, progress }] of this.#suspended) {
       if (state.kind === 'delegated') delegated.push(shard);
       // A delegate that was caught up has probably delivered the messages since its report.
       const isLive =
-        state.kind === 'delegated' && isConsumed && progress.unread.length === 0 && !this.#awaitsEarlier(shard);
+        state.kind === 'delegated' &&
+        hasConnectedMember &&
+        progress.unread.length === 0 &&
+        !this.#awaitsEarlierShard(shard);
       unread.push(...this.#rangesOf(shard, progress, isLive ? progress.end : undefined));
     }
     const inLog = new OffsetSets();
@@ -551,12 +569,12 @@ export class ShareBacklog implements CursorOwner {
     for (const at of this.keepsAssigned ? this.queue.unloaded() : this.#assigned.values())
       if (isBelow(at)) this.settle(at);
     this.queue.dropUnloaded(isBelow);
-    this.#positions?.dropBelow(offsets);
+    this.#unreadOffsets?.dropBelow(offsets);
     for (const [shard, start] of offsets.entries()) {
       const suspended = this.#suspended.get(shard);
       if (suspended !== undefined && suspended.state.kind !== 'delegated')
-        this.#record(shard, { ...suspended, progress: progressFrom(start, suspended.progress) });
-      if (this.isDurable) this.moved(shard);
+        this.#setSuspended(shard, { ...suspended, progress: progressFrom(start, suspended.progress) });
+      if (this.isDurable) this.onCursorMoved(shard);
     }
   }
 
@@ -565,7 +583,7 @@ export class ShareBacklog implements CursorOwner {
     if (this.isEnded) return;
     this.isEnded = true;
     this.reader?.cancelRetry();
-    this.waiting.clear();
+    this.memoryQueue.clear();
     this.queue.close();
   }
 
@@ -581,14 +599,19 @@ export class ShareBacklog implements CursorOwner {
   pendingRanges(): RangesByShard {
     const assigned = Array.from(this.#assigned.values(), (at) => ({ ...at, to: at.offset + 1 }));
     const suspended = [...this.#suspended].flatMap(([shard, { progress }]) => this.#rangesOf(shard, progress));
-    return groupByShard([...(this.#positions?.unreadRanges() ?? []), ...assigned, ...suspended, ...this.#repeatable()]);
+    return groupByShard([
+      ...(this.#unreadOffsets?.unreadRanges() ?? []),
+      ...assigned,
+      ...suspended,
+      ...this.#keyedRangesToRepeat(),
+    ]);
   }
 
   /**
    * Above the committed cursor of a keyed group, only the handover record may skip finished jobs. Ranges are inexact, so
    * they could repeat a job without its successors.
    */
-  #repeatable(): UnreadRange[] {
+  #keyedRangesToRepeat(): UnreadRange[] {
     if (!this.isKeyed) return [];
     return this.settledOffsets()
       .to.map((to, shard) => ({ shard, offset: this.committedAt?.[shard] ?? this.#startOf(shard), to }))
@@ -599,7 +622,7 @@ export class ShareBacklog implements CursorOwner {
    * Returns the lowest offsets that the group needs in the log. Empty if the group has no cursor and queues in memory.
    */
   needed(): number[] {
-    return this.#positions === undefined ? [] : this.cursors();
+    return this.#unreadOffsets === undefined ? [] : this.cursors();
   }
 
   committed(): void {

@@ -144,7 +144,7 @@ export class ShareDispatcher {
     if (this.isCoordinator || message.qos === 0 || this.#byGroup.size === 0) return;
     for (const group of groups) {
       const backlog = this.#byGroup.get(group);
-      if (backlog?.isDelegate && backlog.holds(at.shard)) this.dispatch(message, group, at);
+      if (backlog?.isDelegate && backlog.isDelegatedHere(at.shard)) this.dispatch(message, group, at);
     }
   }
 
@@ -162,7 +162,7 @@ export class ShareDispatcher {
     const stored = backlog.isDurable ? at : undefined;
     if (message.qos === 0) {
       if (backlog.queue.offerQoS0(message) === 'refused') this.dropQoS0(backlog.name, message.topicName);
-    } else if (backlog.waiting.length > 0 || backlog.queue.offer(message, stored) === 'refused')
+    } else if (backlog.memoryQueue.length > 0 || backlog.queue.offer(message, stored) === 'refused')
       this.#wait(backlog, { message, at: stored });
     else if (backlog.queue.hasWaiting) this.#working.set(group, backlog);
   }
@@ -190,11 +190,11 @@ export class ShareDispatcher {
     { message, at }: { readonly message: OutgoingMessage; readonly at: StoredAt },
   ): boolean {
     if (backlog.skips(at)) return false;
-    const isHere = backlog.arrive();
+    const isHere = backlog.tryGoOnline();
     if (isHere && backlog.isLive(at.shard)) return true;
     if (message.qos === 0) return false;
     if (isHere) backlog.markUnread(at);
-    else this.#deps.offlineIndex.record([backlog.places], at);
+    else this.#deps.offlineIndex.record([backlog.offlineOffsets], at);
     this.#working.set(backlog.group, backlog);
     return false;
   }
@@ -245,9 +245,9 @@ export class ShareDispatcher {
 
   close(): void {
     this.#working.clear();
-    for (const { waiting, reader, queue } of this.#backlogs.values()) {
+    for (const { memoryQueue, reader, queue } of this.#backlogs.values()) {
       reader?.cancelRetry();
-      waiting.close();
+      memoryQueue.close();
       queue.close();
     }
   }
@@ -260,18 +260,19 @@ export class ShareDispatcher {
   }
 
   #wait(backlog: ShareBacklog, waiting: WaitingMessage): void {
-    const wasCrowded = backlog.waiting.isCrowded;
+    const wasCrowded = backlog.memoryQueue.isCrowded;
     if (waiting.message.publishedAtMs === 0) waiting.message.stamp(this.#deps.clock.wallTime());
     if (waiting.at !== undefined) backlog.markUnread(waiting.at);
-    else if (backlog.waiting.push(waiting, backlog.name) === 'dropped') return;
-    if (!wasCrowded && backlog.waiting.isCrowded) for (const { session } of backlog.group.members) session.expedite?.();
+    else if (backlog.memoryQueue.push(waiting, backlog.name) === 'dropped') return;
+    if (!wasCrowded && backlog.memoryQueue.isCrowded)
+      for (const { session } of backlog.group.members) session.expedite?.();
     this.#working.set(backlog.group, backlog);
   }
 
   #pump(backlog: ShareBacklog): void {
     if (!this.#working.has(backlog.group) || this.#node.isPaused) return;
     if (!backlog.queue.hasCapacity) return;
-    backlog.arrive();
+    backlog.tryGoOnline();
     if (backlog.reader?.isReading) backlog.queue.dispatchWaiting();
     else this.#read(backlog);
   }
@@ -293,7 +294,7 @@ export class ShareDispatcher {
         if (this.#node.isPaused) return 'refused'; // the final cursor may not include an expiry
         if (backlog.queue.assignIfAdopted(message, at)) return 'taken';
         if (checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return backlog.queue.offer(message, at);
-        backlog.moved(at.shard); // no acknowledgement may follow
+        backlog.onCursorMoved(at.shard); // no acknowledgement may follow
         return 'taken';
       },
       moveTo: (at) => backlog.moveTo(at),
@@ -311,11 +312,11 @@ export class ShareDispatcher {
   }
 
   #dispatchQueued(backlog: ShareBacklog): 'taken' | 'refused' {
-    const { waiting } = backlog;
-    for (let next = waiting.peek(); next !== undefined; next = waiting.peek()) {
+    const { memoryQueue } = backlog;
+    for (let next = memoryQueue.peek(); next !== undefined; next = memoryQueue.peek()) {
       if (this.#checkExpiry(next, backlog) && backlog.queue.offer(next.message, next.at) === 'refused')
         return 'refused';
-      waiting.shift();
+      memoryQueue.shift();
     }
     return 'taken';
   }
