@@ -229,3 +229,33 @@ describe.each([
     await expectToMoveLast();
   });
 });
+
+describe('A client that is refused for longer than its intervals', () => {
+  const device = durable('device', { expirySeconds: 15, will: will('offline', { willDelayInterval: 10 }) });
+  const tryToMove = () => cluster.connect(b, device).catch(() => undefined);
+
+  beforeEach(async () => {
+    const first = await cluster.connect(a, device);
+    first.subscribe('commands', { qos: 1 });
+    await pass(1);
+    a.storage.appendsHeldOf = '/retained';
+    a.storage.appendsWaitFor = new Promise((resolve) => cluster.clock.setTimer(28_000, () => resolve()));
+    first.publish('state', 'pending', { qos: 1, retain: true });
+    await cluster.during(first.drop());
+    watcher.publish('commands', 'queued', { qos: 1 });
+    expect(await tryToMove()).toBeUndefined();
+  });
+
+  it('keeps its session, and has no will, while it retries', async () => {
+    let client = await tryToMove();
+    while (client === undefined) client = await tryToMove();
+    await pass(20);
+    expect([client.sessionPresent, client.payloads, watcher.payloads]).toEqual([true, ['queued'], []]);
+  });
+
+  it('has its will, and loses its session, if it gives up', async () => {
+    await pass(30);
+    expect(watcher.payloads).toEqual(['offline']);
+    expect((await tryToMove())?.sessionPresent).toBe(false);
+  });
+});

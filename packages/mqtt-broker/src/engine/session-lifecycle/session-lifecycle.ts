@@ -563,7 +563,7 @@ export class SessionLifecycle {
       this.#wills.persistDue(session);
       this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
       outcome = await transfer();
-    }
+    } else session.offlineSinceMs = undefined; // the refusal must not count toward its expiry and its Will Delay Interval
     switch (outcome.is) {
       case 'taken':
         return this.release(session, { haveFilters: true });
