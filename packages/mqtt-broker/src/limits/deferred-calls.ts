@@ -20,8 +20,8 @@ export class DeferredCalls {
   /** Unbounded, like the calls that an application makes in a loop of its own. */
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
   #isScheduled = false;
-  /** Whether the waiting calls are being started, or include one of a loop. Later calls must then queue behind them. */
-  #isOccupied = false;
+  /** Whether the waiting calls are being started. The calls that they cause must then queue behind them. */
+  #isStarting = false;
   /** The rounds of calls since the clients had a turn. */
   #rounds = 0;
   /** The microtasks that have published since the clients are known to have had a turn. */
@@ -53,7 +53,7 @@ export class DeferredCalls {
 
   /** Starts the waiting calls, if that is possible now. */
   catchUp(): void {
-    if (!this.isInHook && !this.#isOccupied) this.#startWaiting();
+    if (!this.isInHook && !this.#isStarting) this.#startWaiting();
   }
 
   /** Starts the call as soon as it may. It queues first, so that it precedes the calls that the waiting ones cause. */
@@ -74,13 +74,12 @@ export class DeferredCalls {
   /** Like defer(), for a call that may belong to a loop. Its round, or at least the next one, lets the clients go first. */
   deferLoop(call: () => void): void {
     this.#rounds = CHAIN_LENGTH_MAX;
-    this.#isOccupied = true;
     this.defer(call);
   }
 
   /** Counts the running microtask, and returns whether so many have published that the clients are due for a turn. */
   isStarving(): boolean {
-    if (this.#isMicrotaskCounted) return false;
+    if (this.#isMicrotaskCounted) return this.#microtasks > MICROTASKS_MAX;
     // Half-way, so that occasional publishes schedule nothing.
     if (this.#microtasks === MICROTASKS_MAX / 2)
       this.#clock.setImmediate(() => {
@@ -118,8 +117,8 @@ export class DeferredCalls {
 
   /** The calls that these cause belong to the next round. */
   #startWaiting(): void {
-    this.#isOccupied = true;
+    this.#isStarting = true;
     for (let left = this.#waiting.length; left > 0; left--) this.#waiting.shift()?.();
-    this.#isOccupied = !this.isEmpty;
+    this.#isStarting = false;
   }
 }

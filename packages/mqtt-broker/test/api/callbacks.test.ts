@@ -119,6 +119,45 @@ describe('A listener', () => {
     expect(await drain(test, device)).toEqual(['cause', 'audit', 'goodbye']);
   });
 
+  it('sends last messages to several clients, although a delivery hook publishes for each', async () => {
+    const onDeliver = ({ topicName }: { topicName: string }) =>
+      void (topicName !== 'audit' && test.broker.publish({ topicName: 'audit', payload: topicName }));
+    await using test = await start({ hooks: { onDeliver } });
+    const ids = numbers(4);
+    const devices = await Promise.all(ids.map((id) => subscriber(test, `notice/${id}`, { clientId: id })));
+    test.broker.subscribe('kick', () => {
+      for (const id of ids) void test.broker.publish({ topicName: `notice/${id}`, payload: id });
+      for (const id of ids) test.broker.aedes.clients[id]?.close();
+    });
+    await test.broker.publish({ topicName: 'kick', payload: '' });
+    for (const [i, device] of devices.entries()) expect(await drain(test, device)).toEqual([ids[i]]);
+  });
+
+  it('sends a last message to the client that it closes, while a long series of publishes gives way', async () => {
+    await using test = await start();
+    const device = await test.connect({ clientId: 'device' });
+    test.broker.subscribe('logout', () => {
+      test.broker.aedes.clients['device']?.publish({ topic: 'notice', payload: 'goodbye' });
+      test.broker.aedes.clients['device']?.close();
+    });
+    device.publish({ topicName: 'logout', payload: '' });
+    for (const payload of numbers(5000)) await test.broker.publish({ topicName: 'rows', payload });
+    expect(await drain(test, device)).toEqual(['goodbye']);
+  });
+
+  it('that publishes twice between its awaits lets the clients in', async () => {
+    await using test = await start();
+    let hadTurn = false;
+    setImmediate(() => {
+      hadTurn = true;
+    });
+    for (let row = 0; row < 5000; row++) {
+      void test.broker.publish({ topicName: 'rows', payload: `first ${row}` });
+      await test.broker.publish({ topicName: 'rows', payload: `second ${row}` });
+    }
+    expect(hadTurn).toBe(true);
+  });
+
   it('that awaits before it publishes neither starves the clients nor blocks close()', async () => {
     const test = await start();
     let sent = 0;
@@ -384,6 +423,28 @@ describe('client.publish() of the aedes API', () => {
     device.link.cut();
     await test.idle();
     expect(outcomes.slice(2)).toEqual(Array(1000).fill('connection closed'));
+  });
+
+  it('fails while 64 MiB wait for all clients together, and waits again once they have left', async () => {
+    await using test = await start();
+    const outcomes: string[] = [];
+    const send = (clientId: string, count: number) => {
+      for (let i = 0; i < count; i++)
+        test.broker.aedes.clients[clientId]?.publish(
+          { topic: 'direct', payload: Buffer.alloc(i === 0 ? 1 : 5 * 2 ** 20, i), qos: 1 },
+          (error) => outcomes.push(`${clientId} ${error?.message ?? 'sent'}`),
+        );
+    };
+    const [first] = [await test.connect(persistent('first', 1)), await test.connect(persistent('second', 1))];
+    send('first', 11);
+    send('second', 4);
+    await test.idle();
+    expect(outcomes.splice(0)).toEqual(['first sent', 'second sent', expect.stringMatching(/^second .*64 MiB/)]);
+    first.link.cut();
+    await test.idle();
+    send('second', 5);
+    await test.idle();
+    expect(outcomes).toEqual(Array(10).fill('first connection closed'));
   });
 
   it('fails for a message that its client would not accept', async () => {
