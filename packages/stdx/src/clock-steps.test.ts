@@ -98,6 +98,14 @@ it('adopts a step of its peers once, and only if it has passed that time', () =>
   }
 });
 
+it('keeps the steps of a series of boots with an unset clock as they are', () => {
+  const correctMs = Date.UTC(2026, 3, 11);
+  const steps = [1, 2, 3].map((boot) => ({ atMs: correctMs + boot * DAY, byMs: correctMs + boot * DAY - 30_000 }));
+  const next = new ManualClock({ wallTimeMs: correctMs + 4 * DAY });
+  next.steps.restore(steps, []);
+  expect(next.steps.own).toEqual(steps);
+});
+
 it('does not age the data of an unset clock, whose substitute was ahead of the time at the next start', () => {
   const correctMs = Date.UTC(2026, 3, 11);
   const unset = new ManualClock({ wallTimeMs: DAY });

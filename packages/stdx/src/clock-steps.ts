@@ -146,14 +146,15 @@ const originOf = ({ atMs, byMs }: ClockStep): number => atMs - byMs;
 
 /**
  * A step to a time that is still ahead counts as undone. But a clock that is set has not returned to an unset time, so
- * such a step ends at `nowMs` instead. Otherwise the data of the unset clock would be decades old.
+ * such a step ends at `nowMs` instead. Otherwise the data of the unset clock would be decades old. A step before a
+ * later boot with an unset clock only seems to be ahead, and stays as it is.
  */
 function endingBy(steps: readonly ClockStep[], nowMs: number): ClockStep[] {
   let sumMs = 0;
   const shortened = steps.toReversed().map((step) => {
     const aheadMs = step.atMs + sumMs - Math.floor(nowMs);
     const isUndone = aheadMs > CLOCK_SKEW_MS_MAX;
-    if (isUndone && (originOf(step) >= CLOCK_SET_FROM_MS || nowMs < CLOCK_SET_FROM_MS)) return step;
+    if (isUndone && (originOf(step) >= CLOCK_SET_FROM_MS || nowMs - sumMs < CLOCK_SET_FROM_MS)) return step;
     const valid = isUndone ? { ...step, atMs: step.atMs - aheadMs, byMs: step.byMs - aheadMs } : step;
     sumMs += valid.byMs;
     return valid;
