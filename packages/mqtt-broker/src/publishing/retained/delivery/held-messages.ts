@@ -62,7 +62,7 @@ export interface HeldMessagesDeps {
 
 interface HeldMessagesOwner {
   /** Called when no held message precedes a read. `end` is the part of the session's queue that does. */
-  onReadReleased(read: HeldRead, end: QueueEnd): void;
+  onReadAtFront(read: HeldRead, end: QueueEnd): void;
   hasUnsentRetained(): boolean;
   /** May be called more than once for a message. */
   beforeSending(live: LiveMessage): void;
@@ -170,7 +170,7 @@ export class HeldMessages {
   }
 
   addRead(placeholder: Placeholder, read: HeldRead): void {
-    if (placeholder === this.#entries[0]) this.#owner.onReadReleased(read, this.#queueEnd);
+    if (placeholder === this.#entries[0]) this.#owner.onReadAtFront(read, this.#queueEnd);
     else placeholder.reads.set(read.subscription.target.filter, read);
   }
 
@@ -333,7 +333,7 @@ export class HeldMessages {
 
   /** Hands the reads of a placeholder to the owner, because no held message precedes them any more. */
   #releaseReads({ reads }: Placeholder, end: QueueEnd): void {
-    for (const read of reads.values()) this.#owner.onReadReleased(read, end);
+    for (const read of reads.values()) this.#owner.onReadAtFront(read, end);
     reads.clear();
   }
 

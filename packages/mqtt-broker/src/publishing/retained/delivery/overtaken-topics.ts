@@ -62,7 +62,7 @@ export class OvertakenTopics {
   }
 
   /** Sends each overtaking value again once the queued messages that it overtook have been sent. */
-  repeatReady(onRepeated: (message: OutgoingMessage) => void): void {
+  repeatDue(onRepeated: (message: OutgoingMessage) => void): void {
     const session = this.#session;
     for (const [topicName, { end, overtaker }] of this.#topics) {
       if (session.openPort?.congested !== false || !session.delivery.hasSent(end)) return;

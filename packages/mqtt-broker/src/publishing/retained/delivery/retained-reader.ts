@@ -112,7 +112,7 @@ interface Read {
   /** Matches that were not sent because their replacement was being stored. */
   postponed: Buffer[];
   /** Whether the page was fetched in an earlier event-loop iteration, so that its messages may have been replaced. */
-  isPageStale: boolean;
+  mayPageBeStale: boolean;
   /** Whether the client was blocked or offline at any time during the read, so that it may have missed live messages. */
   wasBlocked: boolean;
   /** Whether the message at which it was last blocked needs a place in the send window. */
@@ -227,7 +227,7 @@ export class RetainedReader {
       nextIndex: 0,
       phase: 'scanning',
       postponed: [],
-      isPageStale: false,
+      mayPageBeStale: false,
       wasBlocked: false,
       needsQuota: subscription.record.qos > 0,
     };
@@ -416,11 +416,11 @@ export class RetainedReader {
       read.page = values;
       read.nextIndex = 0;
       read.phase = state === 'more' ? 'scanning' : 'lastPage';
-      read.isPageStale = false;
+      read.mayPageBeStale = false;
     }
     const outcome = this.#sendPage(session, read, budget);
     assert(read.nextIndex <= read.page.length, 'the position must be within the page');
-    if (read.nextIndex < read.page.length) read.isPageStale = true;
+    if (read.nextIndex < read.page.length) read.mayPageBeStale = true;
     if (outcome === 'blocked') {
       read.wasBlocked = true;
       return 'blocked';
@@ -447,7 +447,7 @@ export class RetainedReader {
     read.page = read.postponed;
     read.nextIndex = 0;
     read.postponed = [];
-    read.isPageStale = true;
+    read.mayPageBeStale = true;
     read.phase = 'lastPage';
     reads.set(read);
     this.resume(session);
@@ -477,9 +477,9 @@ export class RetainedReader {
    * Returns the page's next match if it is still retained. If it was replaced, returns the replacement if the client may
    * not have received that live. Otherwise, and if it was deleted, returns undefined.
    */
-  #currentMatch(session: Session, { page, nextIndex, isPageStale, wasBlocked }: Read): StoredMessage | undefined {
+  #currentMatch(session: Session, { page, nextIndex, mayPageBeStale, wasBlocked }: Read): StoredMessage | undefined {
     const found = new StoredMessage(at(page, nextIndex));
-    if (!isPageStale) return found;
+    if (!mayPageBeStale) return found;
     const current = this.#deps.retained.bytesOf(found.topicName);
     if (current === found.bytes) return found;
     const mayLackReplacement = wasBlocked || this.#deps.sequencers.of(session)?.held.isEmpty === false;

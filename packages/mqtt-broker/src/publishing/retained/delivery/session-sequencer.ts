@@ -71,7 +71,7 @@ export class SessionSequencer {
     );
     this.#overtaken = new OvertakenTopics(session, deps);
     this.held = new HeldMessages(session, deps, {
-      onReadReleased: ({ subscription, prerequisite }, end) =>
+      onReadAtFront: ({ subscription, prerequisite }, end) =>
         this.#waitingReads.add(subscription, prerequisite === 'queue' ? end : RESENDS_END),
       hasUnsentRetained: () => this.#hasUnsentRetained,
       beforeSending: (live) => this.#beforeSending(live),
@@ -123,10 +123,10 @@ export class SessionSequencer {
   /** Sends what may be sent now. */
   advance(): void {
     if (this.#session.openPort?.isLeaving !== false) return;
-    this.#overtaken.repeatReady((message) =>
+    this.#overtaken.repeatDue((message) =>
       this.#deps.reader().skip(this.#session, message, this.#waitingSubscriptions),
     );
-    this.#waitingReads.beginReady();
+    this.#waitingReads.beginDue();
     this.held.advance();
     this.#reportIfIdle();
   }

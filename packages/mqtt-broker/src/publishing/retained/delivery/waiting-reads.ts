@@ -49,11 +49,11 @@ export class WaitingReads {
     for (const other of this.#byFilter.get(filter)?.slice(isOldestKept ? 1 : 0) ?? []) this.#remove(other);
     this.#byFilter.set(filter, isOldestKept ? [oldest, read] : [read]);
     this.#setOf(read).add(read);
-    this.beginReady();
+    this.beginDue();
   }
 
   /** Begins the reads whose part of the queue has been sent. */
-  beginReady(): void {
+  beginDue(): void {
     for (const reads of [this.#afterResends, this.#afterQueue])
       for (const read of reads) {
         if (!this.#delivery.hasSent(read.end)) break;

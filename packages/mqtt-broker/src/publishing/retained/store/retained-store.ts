@@ -44,11 +44,11 @@ import type { Uptime } from '../../../storage/uptime/uptime.js';
 import { DeferredChanges } from './deferred-changes.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
-import { InTransitChanges } from './in-transit-changes.js';
 import { PendingTombstones } from './pending-tombstones.js';
 import { originOf, RecentRemovals, type Removal, removalOf, removalRecord } from './recent-removals.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
+import { UnappliedPeerChanges } from './unapplied-peer-changes.js';
 
 /** Memory that an unshared topic level uses in the trie, in bytes. */
 const LEVEL_BYTES = 64;
@@ -133,7 +133,7 @@ export class RetainedStore {
   /** Pending writes, by topic. */
   readonly #writesByTopic = new Map<string, TopicWrites>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
-  readonly #inTransit: InTransitChanges;
+  readonly #inTransit: UnappliedPeerChanges;
   readonly #deferred: DeferredChanges<Change>;
   readonly #tombstones: PendingTombstones;
   /** One set for each call of trackingNewMessages() in progress. */
@@ -175,7 +175,7 @@ export class RetainedStore {
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
     this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
-    this.#inTransit = new InTransitChanges(deps.clock, (topicName) => this.changedAtMs(topicName));
+    this.#inTransit = new UnappliedPeerChanges(deps.clock, (topicName) => this.changedAtMs(topicName));
     this.#tombstones = new PendingTombstones({
       clock: deps.clock,
       mirroredTo: () => this.#shard.mirroredTo,
@@ -334,11 +334,11 @@ export class RetainedStore {
   }
 
   onBrokersChanged(): void {
-    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#writeDeferred(change);
+    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#flushDeferred(change);
   }
 
   /** Turns a deferred change into an ordinary write. It has QoS 0, so a failure is reported to nobody. */
-  #writeDeferred(change: Change | undefined): void {
+  #flushDeferred(change: Change | undefined): void {
     if (change !== undefined) this.#write(change).catch(() => {});
   }
 
@@ -423,7 +423,7 @@ export class RetainedStore {
     for (;;) {
       await this.#peerChangesApplied();
       if (this.isChangedSince(topicName, sinceMs)) return;
-      this.#writeDeferred(this.#deferred.take(topicName));
+      this.#flushDeferred(this.#deferred.take(topicName));
       if (this.#writesByTopic.has(topicName)) {
         await this.settled(); // check again after the topic's pending writes
         continue;
@@ -493,7 +493,7 @@ export class RetainedStore {
       this.#sweep.schedule(); // until then, the message is kept but not delivered
       return undefined;
     }
-    this.#writeDeferred(this.#deferred.take(topicName));
+    this.#flushDeferred(this.#deferred.take(topicName));
     // Use the expiry time rather than the current time, because a message published in between is newer.
     const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
     const removal = { topicName, removedAtMs, origin: originOf(message) };
@@ -570,7 +570,7 @@ export class RetainedStore {
     this.#state = 'closed';
     this.#sweep.close();
     this.#tombstones.close();
-    for (const change of this.#deferred.takeAll()) this.#writeDeferred(change);
+    for (const change of this.#deferred.takeAll()) this.#flushDeferred(change);
     return this.#shard.stopRetriesAndDrain();
   }
 
@@ -664,7 +664,7 @@ export class RetainedStore {
   /** Resolves when the change is stored, or a later change of the topic has superseded it. */
   #write(change: Change, onOverdue?: () => void): Promise<void> {
     const { topicName } = change;
-    this.#writeDeferred(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
+    this.#flushDeferred(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
     const write = pendingWriteOf(change, onOverdue);
     this.#retransmissions.delete(topicName);
     this.#tombstones.forget(topicName); // the tombstone would also delete this change

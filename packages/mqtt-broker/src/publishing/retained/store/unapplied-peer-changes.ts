@@ -19,7 +19,7 @@ const TRANSIT_MS_MAX = 5_000;
 /** Covers one millisecond of changes from a thousand brokers. The oldest entries are evicted. */
 const TOPICS_MAX = 65_536;
 
-export class InTransitChanges {
+export class UnappliedPeerChanges {
   readonly #clock: Clock;
   readonly #changedAtMs: (topicName: string) => number | undefined;
   /** By topic name, oldest entry first. */
