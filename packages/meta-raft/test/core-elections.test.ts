@@ -163,7 +163,7 @@ describe('a leader', () => {
   it('stays leader without a quorum while full disks prevent an election', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle();
-    for (const { raft } of network.peers) raft.setVoting({ isSuspended: true });
+    for (const { raft } of network.peers) raft.setVoting('suspended');
     network.isolate(1).pass(60);
     expect(network.leaders).toEqual([1]);
     network.heal().pass(3).said();
@@ -173,7 +173,7 @@ describe('a leader', () => {
       [2, 1],
     ]);
     // Once there is space for votes, elections work as usual.
-    for (const { raft } of network.peers) raft.setVoting({ isSuspended: false });
+    for (const { raft } of network.peers) raft.setVoting('open');
     network.isolate(1).pass(60);
     expect(network.leaders).not.toContain(1);
   });

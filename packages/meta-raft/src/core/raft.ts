@@ -171,8 +171,8 @@ export class Raft {
    * A suspended node neither sends nor handles vote requests, because an election could raise its term above the term
    * of a live leader. A suspended leader stays leader even without a quorum, because no successor could be elected.
    */
-  setVoting({ isSuspended }: { readonly isSuspended: boolean }): void {
-    this.#state.isVotingSuspended = isSuspended;
+  setVoting(voting: 'open' | 'suspended'): void {
+    this.#state.isVotingSuspended = voting === 'suspended';
   }
 
   /**

@@ -46,7 +46,7 @@ export class WatchHub {
 
   /** Wakes the affected watchers. Call it after applying changes or replacing the state. */
   changed(): void {
-    for (const watcher of this.#watchers) if (watcher.skipOthers()) watcher.wake();
+    for (const watcher of this.#watchers) if (watcher.skipOthers() === 'more') watcher.wake();
   }
 }
 
@@ -89,12 +89,12 @@ export class Watcher {
    * Advances the cursor past changes to unwatched keys, so that a change wakes only the affected watchers. Returns
    * whether take() has anything to return.
    */
-  skipOthers(): boolean {
+  skipOthers(): 'more' | 'nothing' {
     const store = this.#init.store();
-    if (this.#nextRevision < store.compactedRevision) return true;
+    if (this.#nextRevision < store.compactedRevision) return 'more';
     for (; this.#nextRevision <= store.revision; this.#nextRevision++)
-      for (const { key } of store.change(this.#nextRevision) ?? []) if (rangeContains(this.range, key)) return true;
-    return false;
+      for (const { key } of store.change(this.#nextRevision) ?? []) if (rangeContains(this.range, key)) return 'more';
+    return 'nothing';
   }
 
   /**
