@@ -196,7 +196,7 @@ export class DelayedPublisher {
       if (qos !== 0) link.acks.refuse({ packetId, qos }, ReasonCode.implementationSpecificError, why);
       return;
     }
-    if (store.admits(message) === 'full') {
+    if (!store.admits(message)) {
       if (qos !== 0)
         link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'the delayed message limit is reached');
       return; // the store counts and logs dropped QoS 0 messages
@@ -291,7 +291,7 @@ export class DelayedPublisher {
     const expiry = messageExpiryInterval === undefined ? {} : { messageExpiryInterval };
     const fields = { ...message, properties: { ...properties, ...expiry } };
     const delayed = this.#messageOf(fields, { delaySeconds, publisher: { publisherId: '' } });
-    if (this.#deps.store.admits(delayed) === 'full')
+    if (!this.#deps.store.admits(delayed))
       throw new MqttError(
         'QUOTA_EXCEEDED',
         'the delayed message limit is reached: wait until some are due, or raise the limit',

@@ -247,11 +247,11 @@ export class DelayedStore {
     return this.#deps.options.delayedMessagesMax;
   }
 
-  admits(message: Message): 'room' | 'full' {
+  admits(message: Message): boolean {
     const { delayedMessagesMax, delayedBytesMax } = this.#deps.options;
     const who = { topic: message.topicName, clientId: message.publisherId };
-    if (this.#deps.limitReporter.lacksMemory('delayed message', 'client', who)) return 'full';
-    if (this.#messages < delayedMessagesMax && this.#bytes + message.payload.length <= delayedBytesMax) return 'room';
+    if (this.#deps.limitReporter.lacksMemory('delayed message', 'client', who)) return false;
+    if (this.#messages < delayedMessagesMax && this.#bytes + message.payload.length <= delayedBytesMax) return true;
     this.#deps.limitReporter.report('delayed', {
       topic: message.topicName,
       clientId: message.publisherId,
@@ -261,7 +261,7 @@ export class DelayedStore {
       delayedBytes: this.#bytes,
       bytesMax: delayedBytesMax,
     });
-    return 'full';
+    return false;
   }
 
   /** The key that the next store() will use. */
