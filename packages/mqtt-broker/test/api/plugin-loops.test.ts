@@ -125,3 +125,20 @@ it('a shutdown waits for the listeners of closed, but at most five seconds', asy
     'plug-in p1: a listener of closed did not finish within 5 s: the shutdown continues',
   ]);
 });
+
+it('messages that wait for a stalled client neither keep other calls refused, nor delay the shutdown', async () => {
+  await using broker = await start([() => {}]);
+  const { aedes } = broker.broker;
+  const properties = { sessionExpiryInterval: 60, receiveMaximum: 1 };
+  await broker.connect({ clientId: 'stalled', cleanStart: false, properties });
+  const outcomes: unknown[] = [];
+  for (const payload of ['sent', 'waits'])
+    aedes.clients['stalled']?.publish({ topic: 'direct', payload, qos: 1 }, (error) => outcomes.push(error?.message));
+  const large = { topic: 't', payload: Buffer.alloc(2 ** 20, 1) };
+  const overload = Array.from({ length: 300 }, () => new Promise((resolve) => aedes.publish(large, resolve)));
+  expect((await Promise.all(overload)).at(-1)).toMatchObject({ code: 'QUOTA_EXCEEDED' });
+  expect([await published(aedes), outcomes]).toEqual([undefined, [undefined]]);
+  await broker.close();
+  await until(() => outcomes.length === 2);
+  expect(outcomes[1]).toBe('connection closed');
+});

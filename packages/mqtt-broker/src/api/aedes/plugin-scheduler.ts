@@ -4,7 +4,8 @@
 //     are made during another call, such as from a listener.
 //   - A fast chain of messages, each published in reaction to the previous one, is cut.
 //   - Unfinished calls are bounded. Beyond the bound, all calls fail until the others have finished, which ends a loop
-//     that multiplies its messages.
+//     that multiplies its messages. A call that waits for a client is not counted, because that client could then keep
+//     all calls failing.
 
 import { isUint8Array } from 'node:util/types';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -39,8 +40,13 @@ const REFUSALS = {
 };
 type Refusal = keyof typeof REFUSALS;
 
-/** Starts a call. It must call `done` exactly once. */
-export type Operation<Input> = (input: Input, done: Done) => void;
+/** Starts a call. It must call `done` exactly once, and `stopCounting` before it waits for a client. */
+export type Operation<Input> = (input: Input, done: Done, stopCounting?: () => void) => void;
+
+interface CountedCall {
+  readonly finish: Done;
+  readonly stopCounting: () => void;
+}
 
 /** What a call adds to the bounded totals. */
 interface Weight {
@@ -77,10 +83,10 @@ export class PluginScheduler {
     runAsBroker(() => {
       const refusal = this.#refusalOf(chain, { bytes, suspects });
       if (refusal !== undefined) return this.#refuse(refusal, naming(plugin, REFUSALS[refusal]), done);
-      const finish = this.#begin({ bytes, suspects }, done);
+      const { finish, stopCounting } = this.#begin({ bytes, suspects }, done);
       const mustWait = this.#isRunning || this.#queue.length > 0 || this.#started >= CALLS_PER_ITERATION;
       const input = mustWait ? snapshotOf(given) : given;
-      const start = () => inChain(chain, () => operation(input, finish));
+      const start = () => inChain(chain, () => operation(input, finish, stopCounting));
       if (mustWait) this.#queue.push(start);
       else this.#start(start);
     });
@@ -114,24 +120,30 @@ export class PluginScheduler {
   #refuse(refusal: Refusal, message: string, done: Done): void {
     if (this.#refused === 0) this.#failures.log({}, message);
     if (refusal === 'overload' && ++this.#refused > REFUSALS_MAX) return;
-    const finish = this.#begin({ bytes: 0, suspects: 0 }, done);
+    const { finish } = this.#begin({ bytes: 0, suspects: 0 }, done);
     this.#queue.push(() => finish(new MqttError('QUOTA_EXCEEDED', message)));
   }
 
-  /** Counts a call as unfinished, and returns its callback. */
-  #begin({ bytes, suspects }: Weight, done: Done): Done {
+  /** Counts a call as unfinished. */
+  #begin({ bytes, suspects }: Weight, done: Done): CountedCall {
     this.#unfinished++;
     this.#unfinishedBytes += bytes;
     this.#suspects += suspects;
     this.#schedule();
-    return (...error) => {
-      this.#unfinishedBytes -= bytes;
-      this.#suspects -= suspects;
-      inChain(undefined, () => done(...error)); // a series of callbacks is no loop of messages
-      if (--this.#unfinished > 0) return;
+    let isCounted = true;
+    const end = (callBack?: () => void): void => {
+      const wasCounted = isCounted;
+      isCounted = false;
+      if (wasCounted) {
+        this.#unfinishedBytes -= bytes;
+        this.#suspects -= suspects;
+      }
+      if (callBack !== undefined) inChain(undefined, callBack); // a series of callbacks is no loop of messages
+      if (!wasCounted || --this.#unfinished > 0) return;
       this.#refused = 0;
       this.#onIdle?.();
     };
+    return { finish: (...error) => end(() => done(...error)), stopCounting: () => end() };
   }
 
   #start(start: () => void): void {
