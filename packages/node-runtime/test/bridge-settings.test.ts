@@ -62,8 +62,8 @@ describe('bridge settings', () => {
     const { config } = load({ toml: CLOUD, set: ['bridges.cloud.nodes=edge1,2'] });
     expect(config.bridges['cloud']?.nodes).toEqual(['edge1', 2]);
     expect(() => nodesOf('[0]')).toThrow('must be at least 1');
-    for (const wrong of ['["edge1:1228"]', '[1.5]'])
-      expect(() => nodesOf(wrong)).toThrow('must be a node id from 1, or a host name without a port');
+    expect(() => nodesOf('[1.5]')).toThrow('must be a whole number, not 1.5');
+    expect(() => nodesOf('["edge1:1228"]')).toThrow('must be a node id from 1, or a host name without a port');
   });
 
   it('are printed under their names, without their secrets', () => {
