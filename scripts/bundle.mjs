@@ -99,6 +99,10 @@ const usesLevel = Object.keys(metafile.inputs).some((input) => input.includes('c
 if (usesLevel) copyAddons('dist/native');
 writeLaunchers(app);
 writeFileSync('dist/third-party.json', JSON.stringify(packagesIn(inputs)));
+// A build that Turborepo restores from its cache leaves the chunks of other builds in dist/, so packages need this list.
+const bundled = Object.keys(metafile.outputs).map((file) => basename(file));
+const chunks = isSplit ? bundled.filter((file) => file.endsWith('.mjs') && file !== `${app}.mjs`) : [];
+writeFileSync('dist/chunks.json', JSON.stringify(chunks));
 
 async function buildBeside(entry, outfile, plugins = []) {
   const built = await build({ ...BUNDLED, entryPoints: [join(root, entry)], outfile, plugins, metafile: true });

@@ -77,9 +77,9 @@ export function writePrograms(folder, { platform, includesWindows = false, names
     chmodSync(join(folder, 'bin', name), 0o755);
     if (includesWindows)
       writeFileSync(join(folder, 'bin', `${name}.cmd`), `@node "%~dp0..\\lib\\${name}.launcher.mjs" %*\r\n`);
-    for (const file of readdirSync(join(app, 'dist')))
-      if (file.startsWith(`${name}.`) && file.endsWith('.mjs') && (includesWindows || !file.includes('.launcher.')))
-        copyFileSync(join(app, 'dist', file), join(folder, 'lib', file)); // the program and its chunks
+    const chunks = JSON.parse(readFileSync(join(app, 'dist/chunks.json'), 'utf8'));
+    for (const file of [`${name}.mjs`, ...chunks, ...(includesWindows ? [`${name}.launcher.mjs`] : [])])
+      copyFileSync(join(app, 'dist', file), join(folder, 'lib', file));
   }
   for (const file of ['bridges.mjs', 'kafka-server.mjs', 'listener-process.mjs'])
     copyFileSync(join(SERVER, 'dist', file), join(folder, 'lib', file));
