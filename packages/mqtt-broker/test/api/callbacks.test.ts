@@ -425,7 +425,7 @@ describe('client.publish() of the aedes API', () => {
     expect(outcomes.slice(2)).toEqual(Array(1000).fill('connection closed'));
   });
 
-  it('fails while 64 MiB wait for all clients together, and waits again once they have left', async () => {
+  it('shares 64 MiB among the clients, of which a stalled one takes at most half', async () => {
     await using test = await start();
     const outcomes: string[] = [];
     const send = (clientId: string, count: number) => {
@@ -436,15 +436,17 @@ describe('client.publish() of the aedes API', () => {
         );
     };
     const [first] = [await test.connect(persistent('first', 1)), await test.connect(persistent('second', 1))];
-    send('first', 11);
-    send('second', 4);
+    const refused = (clientId: string, count: number) =>
+      Array(count).fill(expect.stringMatching(new RegExp(`^${clientId} .*64 MiB`)));
+    send('first', 14); // 30 MiB wait
+    send('second', 5); // 15 MiB wait
     await test.idle();
-    expect(outcomes.splice(0)).toEqual(['first sent', 'second sent', expect.stringMatching(/^second .*64 MiB/)]);
+    expect(outcomes.splice(0)).toEqual(['first sent', 'second sent', ...refused('first', 7), ...refused('second', 1)]);
     first.link.cut();
     await test.idle();
-    send('second', 5);
+    send('second', 4);
     await test.idle();
-    expect(outcomes).toEqual(Array(10).fill('first connection closed'));
+    expect(outcomes).toEqual(Array(6).fill('first connection closed'));
   });
 
   it('fails for a message that its client would not accept', async () => {
