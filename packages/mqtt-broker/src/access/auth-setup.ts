@@ -82,7 +82,7 @@ export interface Access extends AuthMethods {
   setClaims?(claims: LoginClaims): void;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
-  readonly httpAuthorizer?: Pick<HttpAuthorizer, 'recheck'> | undefined;
+  readonly httpAuthorizer?: Pick<HttpAuthorizer, 'recheck' | 'mayAdopt'> | undefined;
   /** Returns a message for each external service that is failing or overloaded. */
   problems(): string[];
   /**

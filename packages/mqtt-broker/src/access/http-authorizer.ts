@@ -70,7 +70,9 @@ interface Question {
   readonly client: Requester;
   readonly kind: RequestKind;
   readonly topic: string;
-  readonly qos: number;
+  readonly qos?: number | undefined;
+  /** Whether a CONNECT waits for the answer. It has a timeout of its own, and is repeated. */
+  readonly holdsConnect?: boolean;
 }
 
 interface CachedVerdict {
@@ -161,26 +163,35 @@ export class HttpAuthorizer implements Authorizer {
     topicName: string,
     packet?: Pick<PublishPacket, 'qos'>,
   ): Verdict | Promise<Verdict> {
-    return this.#may(client, 'publish', topicName, packet?.qos);
+    return this.#may({ client, kind: 'publish', topic: topicName, qos: packet?.qos });
   }
 
   maySubscribe(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
-    return this.#may(client, 'subscribe', topicFilter);
+    return this.#may({ client, kind: 'subscribe', topic: topicFilter });
   }
 
   /** Authorizes an existing subscription, unless the service is overloaded. Errors: QUOTA_EXCEEDED. */
   recheck(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
-    return this.#may(client, 'recheck', topicFilter);
+    return this.#may({ client, kind: 'recheck', topic: topicFilter });
   }
 
-  #may(client: ClientIdentity, kind: RequestKind, topic: string, qos = 0): Verdict | Promise<Verdict> {
+  /**
+   * Authorizes a subscription of another identity's session. Its filters share a turn like those of a SUBSCRIBE, because
+   * one rejection refuses the CONNECT. Errors: QUOTA_EXCEEDED.
+   */
+  mayAdopt(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
+    return this.#may({ client, kind: 'subscribe', topic: topicFilter, holdsConnect: true });
+  }
+
+  #may(question: Question): Verdict | Promise<Verdict> {
+    const { client, kind, topic } = question;
     if (!this.#connectionIds.has(client)) this.#connectionIds.set(client, ++this.#lastConnectionId);
     const key = `${this.#connectionIds.get(client)} ${actionOf(kind)} ${topic}`;
     const known = this.#verdicts.get(key);
     const nowMs = this.#deps.clock.now();
     if (known !== undefined && known.untilMs > nowMs && (known.pendingFor ?? kind) === kind) return known.verdict;
     this.#evictExpired(nowMs);
-    const verdict = this.#decide(key, { client, kind, topic, qos });
+    const verdict = this.#decide(key, question);
     this.#verdicts.set(key, { verdict, untilMs: Number.POSITIVE_INFINITY, pendingFor: kind });
     return verdict;
   }
@@ -216,7 +227,7 @@ export class HttpAuthorizer implements Authorizer {
 
   async #sendWithRetries(question: Question, caller: Caller): Promise<Verdict> {
     const { clock } = this.#deps;
-    const { kind, qos } = question;
+    const { kind, qos = 0 } = question;
     const { pausesMs, withinMs } = qos > 0 ? MESSAGE_RETRY : { pausesMs: RETRY_PAUSES_MS, withinMs: this.#timeoutMs };
     const untilMs = clock.now() + Math.min(withinMs, this.#permissionTimeoutMs);
     for (const [attempt, pauseMs] of pausesMs.entries()) {
@@ -252,10 +263,10 @@ export class HttpAuthorizer implements Authorizer {
 const actionOf = (kind: RequestKind): 'publish' | 'subscribe' => (kind === 'publish' ? kind : 'subscribe');
 
 /** Returns how long a request may wait for its turn, given the present state of its connection. */
-function waitMsMaxOf({ client, kind, qos }: Question, standardMs: number): number {
+function waitMsMaxOf({ client, kind, qos = 0, holdsConnect }: Question, standardMs: number): number {
   const { hasEnded, isLeaving, keepAliveSeconds, requestedSessionExpiry, beginsSession } = client;
   if (hasEnded) return 0;
-  if (kind === 'recheck' || keepAliveSeconds === undefined) return standardMs;
+  if (kind === 'recheck' || holdsConnect || keepAliveSeconds === undefined) return standardMs;
   // Closing the connection would drop a SUBSCRIBE behind the message, which few clients repeat in a resumed session.
   const mayPrecedeSubscribe = beginsSession && qos > 0 && !isLeaving;
   if (kind === 'publish' && !mayPrecedeSubscribe) {

@@ -54,10 +54,12 @@ export interface SubscriptionChecks {
   /** Like `local`, without the access rules. */
   readonly authorizers: SubscriptionCheck;
   readonly http: SubscriptionCheck | undefined;
+  /** Like `http`, for a user that takes an anonymous session. */
+  readonly httpAdoption: SubscriptionCheck | undefined;
 }
 
 interface AsyncCheckDeps {
-  readonly http: Pick<HttpAuthorizer, 'recheck'> | undefined;
+  readonly http: Pick<HttpAuthorizer, 'recheck' | 'mayAdopt'> | undefined;
   readonly clock: Clock;
   readonly timeoutMs: number;
 }
@@ -132,7 +134,8 @@ export class PolicyPermissions implements CurrentPermissions {
       rules: checkWith(() => ruled, deps),
       local: checkWith(() => this.#authorizer, deps),
       authorizers: checkWith(() => this.#withoutRules, deps),
-      http: http && checkWithService(http),
+      http: http && checkWithService(http.recheck.bind(http)),
+      httpAdoption: http && checkWithService(http.mayAdopt.bind(http)),
     };
   }
 
@@ -231,9 +234,9 @@ function checkWith(authorizer: () => Pick<Authorizer, 'maySubscribe'>, deps: Asy
 }
 
 /** The HTTP authorizer bounds its own waits. Another timeout would discard answers that are on their way. */
-function checkWithService(http: Pick<HttpAuthorizer, 'recheck'>): SubscriptionCheck {
+function checkWithService(ask: HttpAuthorizer['recheck']): SubscriptionCheck {
   return (client, topicFilter) => {
-    const verdict = clientKind(client.clientId).needsAuthorization ? http.recheck(client, topicFilter) : 'allow';
+    const verdict = clientKind(client.clientId).needsAuthorization ? ask(client, topicFilter) : 'allow';
     return typeof verdict === 'string' ? verdict : verdict.catch((): Decision => 'undecided');
   };
 }

@@ -6,6 +6,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { MqttClient } from 'mqtt';
 import { OFFLINE_CLIENT } from '../../src/access/authorizer.js';
 import { HttpAuthenticator } from '../../src/access/http-authenticator.js';
+import type { Authenticator } from '../../src/index.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/index.js';
 
 const url = 'http://127.0.0.1/may';
@@ -62,6 +63,29 @@ describe('A busy HTTP authorizer', () => {
     expect(broker.service.asked).toHaveLength(acknowledged);
     expect(clients.filter(({ isOpen }) => isOpen)).toHaveLength(acknowledged);
     expect(broker.broker.accessProblems).toEqual([]);
+  });
+
+  it('wastes no answer while users resume the anonymous sessions of a fleet', async () => {
+    const anyName: Authenticator = { authenticate: ({ username }) => ({ kind: 'accepted', username }) };
+    await using broker = await start(64, {
+      auth: { acl: { http: { url, cacheMs: 60_000 } } },
+      hooks: { authenticators: [anyName] },
+    });
+    const filters = numbered('filter', 30);
+    const devices = numbered('device', 40).map((clientId) => ({ ...DURABLE, clientId, keepAlive: 0 }));
+    for (const device of devices) {
+      const client = await broker.connect(device);
+      const granted = Promise.all(filters.map((filter) => client.subscribe(filter)));
+      await broker.wait(filters.length);
+      await granted;
+      client.link.cut();
+    }
+    broker.service.asked.length = 0;
+    const outcomes = Promise.allSettled(devices.map((device) => broker.connect({ ...device, username: 'user' })));
+    await broker.wait(16);
+    const resumed = (await outcomes).filter(({ status }) => status === 'fulfilled').length;
+    expect(resumed).toBeGreaterThanOrEqual(10);
+    expect(broker.service.asked).toHaveLength(resumed * filters.length);
   });
 
   it('is asked about the messages of closed clients, but not about their subscriptions', async () => {

@@ -60,8 +60,8 @@ export class SessionOwners {
   /** Decides whether a client may receive what these subscriptions give an anonymous client. */
   async mayAdopt(client: ClientIdentity, { subscriptions, authorizersOnly }: Adoption): Promise<Decision> {
     const permissions = this.#permissions;
-    const { local = permissions.maySubscribe.bind(permissions), authorizers, http } = permissions.checks ?? {};
-    for (const check of [authorizersOnly ? authorizers : local, http].filter((one) => one !== undefined))
+    const { local = permissions.maySubscribe.bind(permissions), authorizers, httpAdoption } = permissions.checks ?? {};
+    for (const check of [authorizersOnly ? authorizers : local, httpAdoption].filter((one) => one !== undefined))
       for (let from = 0; from < subscriptions.length; from += CHECK_BATCH) {
         const batch = subscriptions.slice(from, from + CHECK_BATCH);
         const decisions = await Promise.all(batch.map(({ filter, ...request }) => check(client, filter, request)));
