@@ -449,6 +449,20 @@ describe('client.publish() of the aedes API', () => {
     expect(outcomes).toEqual(Array(6).fill('first connection closed'));
   });
 
+  it('applies that share to the calls that were made before CONNACK', async () => {
+    await using test = await start();
+    const outcomes: string[] = [];
+    test.broker.aedes.on('client', (client) => {
+      for (let i = 0; i < 10; i++)
+        client.publish({ topic: 'direct', payload: Buffer.alloc(i === 0 ? 1 : 5 * 2 ** 20, i), qos: 1 }, (error) =>
+          outcomes.push(`${i} ${error?.message ?? 'sent'}`),
+        );
+    });
+    await test.connect(persistent('device', 1));
+    await test.idle();
+    expect(outcomes).toEqual(['0 sent', ...[7, 8, 9].map((i) => expect.stringMatching(`^${i} .*64 MiB`))]);
+  });
+
   it('fails for a message that its client would not accept', async () => {
     await using test = await start();
     await test.connect({ clientId: 'device', properties: { maximumPacketSize: 100 } });
