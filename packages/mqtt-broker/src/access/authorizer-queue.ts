@@ -3,6 +3,7 @@
 //   - Only the wait for a turn has a deadline. A request that has been sent gets its whole timeout.
 //   - The filters of a SUBSCRIBE share one turn, because the answers to only some of them would be wasted.
 //   - A few SUBSCRIBE packets are served together, so that a large one does not block the others.
+//   - Rechecks that share a turn are served one caller at a time, because a CONNECT waits for them and has a timeout.
 //   - Messages with a long deadline wait apart. In one line, their backlog would make all other messages late.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -134,14 +135,15 @@ export class AuthorizerQueue {
     if (lane === 'subscribe' && served.size >= SERVED_MAX) return false;
     for (const [key, entry] of this.#lanes[lane]) {
       if (this.#expire(lane, entry, nowMs) || (lane !== 'served' && served.has(key))) continue;
-      this.#lanes[lane].delete(key);
+      const keepsPlace = lane === 'recheck' && entry.sent + 1 < entry.requests.length;
+      if (!keepsPlace) this.#lanes[lane].delete(key);
       if (lane === 'publish' && entry.caller.waitMsMax() > this.#deps.silenceMsMax) {
         patient.set(key, entry);
         continue;
       }
       this.#queued[entry.kind]--;
       at(entry.requests, entry.sent++).resolve();
-      if (entry.sent < entry.requests.length) served.set(key, entry);
+      if (!keepsPlace && entry.sent < entry.requests.length) served.set(key, entry);
       return true;
     }
     return false;
@@ -169,7 +171,7 @@ export class AuthorizerQueue {
     const { silenceMsMax } = this.#deps;
     const waitMsMax = caller.waitMsMax();
     const isSilent = nowMs - Math.max(caller.sinceMs, this.#answeredMs) >= silenceMsMax;
-    const isLate = lane === 'served' ? waitMsMax === 0 : nowMs - caller.sinceMs >= waitMsMax;
+    const isLate = lane === 'served' || sent > 0 ? waitMsMax === 0 : nowMs - caller.sinceMs >= waitMsMax;
     const isDown = isSilent && (isLate || this.#silentSweeps * SWEEP_MS >= silenceMsMax);
     if (!isDown && !isLate) return false;
     const error = isDown

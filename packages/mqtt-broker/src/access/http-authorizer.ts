@@ -71,8 +71,8 @@ interface Question {
   readonly kind: RequestKind;
   readonly topic: string;
   readonly qos?: number | undefined;
-  /** Whether a CONNECT waits for the answer. It has a timeout of its own, and is repeated. */
-  readonly holdsConnect?: boolean;
+  /** Whether it shares its turn with the client's other requests of this kind. */
+  readonly sharesTurn?: boolean;
 }
 
 interface CachedVerdict {
@@ -167,7 +167,7 @@ export class HttpAuthorizer implements Authorizer {
   }
 
   maySubscribe(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
-    return this.#may({ client, kind: 'subscribe', topic: topicFilter });
+    return this.#may({ client, kind: 'subscribe', topic: topicFilter, sharesTurn: true });
   }
 
   /** Authorizes an existing subscription, unless the service is overloaded. Errors: QUOTA_EXCEEDED. */
@@ -180,7 +180,7 @@ export class HttpAuthorizer implements Authorizer {
    * one rejection refuses the CONNECT. Errors: QUOTA_EXCEEDED.
    */
   mayAdopt(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
-    return this.#may({ client, kind: 'subscribe', topic: topicFilter, holdsConnect: true });
+    return this.#may({ client, kind: 'recheck', topic: topicFilter, sharesTurn: true });
   }
 
   #may(question: Question): Verdict | Promise<Verdict> {
@@ -207,7 +207,7 @@ export class HttpAuthorizer implements Authorizer {
   async #decide(key: string, question: Question): Promise<Verdict> {
     const { clock } = this.#deps;
     const caller: Caller = {
-      key: question.kind === 'subscribe' ? question.client : question,
+      key: question.sharesTurn ? question.client : question,
       sinceMs: clock.now(),
       waitMsMax: () => waitMsMaxOf(question, this.#permissionTimeoutMs),
     };
@@ -263,10 +263,10 @@ export class HttpAuthorizer implements Authorizer {
 const actionOf = (kind: RequestKind): 'publish' | 'subscribe' => (kind === 'publish' ? kind : 'subscribe');
 
 /** Returns how long a request may wait for its turn, given the present state of its connection. */
-function waitMsMaxOf({ client, kind, qos = 0, holdsConnect }: Question, standardMs: number): number {
+function waitMsMaxOf({ client, kind, qos = 0 }: Question, standardMs: number): number {
   const { hasEnded, isLeaving, keepAliveSeconds, requestedSessionExpiry, beginsSession } = client;
   if (hasEnded) return 0;
-  if (kind === 'recheck' || holdsConnect || keepAliveSeconds === undefined) return standardMs;
+  if (kind === 'recheck' || keepAliveSeconds === undefined) return standardMs;
   // Closing the connection would drop a SUBSCRIBE behind the message, which few clients repeat in a resumed session.
   const mayPrecedeSubscribe = beginsSession && qos > 0 && !isLeaving;
   if (kind === 'publish' && !mayPrecedeSubscribe) {

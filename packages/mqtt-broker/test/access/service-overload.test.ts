@@ -65,28 +65,36 @@ describe('A busy HTTP authorizer', () => {
     expect(broker.broker.accessProblems).toEqual([]);
   });
 
-  it('wastes no answer while users resume the anonymous sessions of a fleet', async () => {
-    const anyName: Authenticator = { authenticate: ({ username }) => ({ kind: 'accepted', username }) };
-    await using broker = await start(64, {
-      auth: { acl: { http: { url, cacheMs: 60_000 } } },
-      hooks: { authenticators: [anyName] },
-    });
-    const filters = numbered('filter', 30);
-    const devices = numbered('device', 40).map((clientId) => ({ ...DURABLE, clientId, keepAlive: 0 }));
-    for (const device of devices) {
-      const client = await broker.connect(device);
-      const granted = Promise.all(filters.map((filter) => client.subscribe(filter)));
-      await broker.wait(filters.length);
-      await granted;
-      client.link.cut();
-    }
-    broker.service.asked.length = 0;
-    const outcomes = Promise.allSettled(devices.map((device) => broker.connect({ ...device, username: 'user' })));
-    await broker.wait(16);
-    const resumed = (await outcomes).filter(({ status }) => status === 'fulfilled').length;
-    expect(resumed).toBeGreaterThanOrEqual(10);
-    expect(broker.service.asked).toHaveLength(resumed * filters.length);
-  });
+  it.each([
+    { concurrencyMax: 64, subscribes: 0 },
+    { concurrencyMax: 8, subscribes: 0 },
+    { concurrencyMax: 16, subscribes: 400 },
+  ])(
+    'completes each anonymous session that it begins to check for a user: $concurrencyMax at once, $subscribes SUBSCRIBE packets',
+    async ({ concurrencyMax, subscribes }) => {
+      const anyName: Authenticator = { authenticate: ({ username }) => ({ kind: 'accepted', username }) };
+      await using broker = await start(concurrencyMax, {
+        auth: { acl: { http: { url, concurrencyMax, cacheMs: 60_000 } } },
+        hooks: { authenticators: [anyName] },
+      });
+      const filters = numbered('filter', 30);
+      const devices = numbered('device', 20).map((clientId) => ({ ...DURABLE, clientId, keepAlive: 0 }));
+      for (const device of devices) {
+        const client = await broker.connect(device);
+        const granted = Promise.all(filters.map((filter) => client.subscribe(filter)));
+        await broker.wait(filters.length);
+        await granted;
+        client.link.cut();
+      }
+      broker.service.asked.length = 0;
+      await broker.occupy(subscribes);
+      const outcomes = Promise.allSettled(devices.map((device) => broker.connect({ ...device, username: 'user' })));
+      await broker.wait(16);
+      const resumed = (await outcomes).filter(({ status }) => status === 'fulfilled').length;
+      expect(resumed).toBeGreaterThan(0);
+      expect(broker.service.asked.filter((topic) => topic !== 'other')).toHaveLength(resumed * filters.length);
+    },
+  );
 
   it('is asked about the messages of closed clients, but not about their subscriptions', async () => {
     await using broker = await start();
