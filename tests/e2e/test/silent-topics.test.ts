@@ -92,7 +92,8 @@ itWith('mosquitto', 'forwarding alarms to Mosquitto')(
     expect((await silentAt(dataPath)).items).toMatchObject([{ clientId: 'gateway', topics: [{ topic: FREEZER }] }]);
     expect(await output(dataPath, 'silent', 'forget', 'cellar/freezer/#')).toContain('Forgot 1 topic.');
     await until(() => phone.get(`$silent/${FREEZER}`) === '');
-    expect(await output(dataPath, 'silent')).toContain('No topic is silent');
+    // The door counts as watched from the next sweep.
+    await until(async () => (await output(dataPath, 'silent')).includes('No topic is silent'));
     expect(await output(dataPath, 'audit')).toContain('forgot the watched topics of cellar/freezer/#');
     expect([...phone.keys()]).toEqual([`$silent/${FREEZER}`]);
   },
