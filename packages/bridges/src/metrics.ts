@@ -45,11 +45,12 @@ export function registerBridgeMetrics(
   metrics.counter(
     {
       name: 'bridge_dropped_total',
-      help: 'Messages that were dropped, by reason: age (older than max_age), path (loop detected) or congested (QoS 0 for a slow target).',
+      help: 'Messages that were dropped, by reason: age (older than max_age), expired (while waiting in the bridge), path (loop detected) or congested (QoS 0 for a slow target).',
     },
     () =>
-      bridges().flatMap(({ name: bridge, stats: { tooOld, looped }, shortfall }) => [
+      bridges().flatMap(({ name: bridge, stats: { tooOld, expired, looped }, shortfall }) => [
         { labels: { bridge, reason: 'age' }, value: tooOld },
+        { labels: { bridge, reason: 'expired' }, value: expired },
         { labels: { bridge, reason: 'path' }, value: looped },
         { labels: { bridge, reason: 'congested' }, value: shortfall?.droppedQos0Messages ?? 0 },
       ]),

@@ -6,7 +6,7 @@ import { prepareQueues, type Sink, type SinkMessage } from '../src/index.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
 const edge = { engine: { streams: ['refused $refused/#'] } };
-const NONE = { letters: 0, unrouted: 0, hasMore: false };
+const NONE = { letters: 0, unrouted: 0, expired: 0, hasMore: false };
 
 async function resend(two: TwoBrokers) {
   const count = await two.bridge.resendDeadLetters();

@@ -63,6 +63,8 @@ function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
   const counts = [
     ['Waiting at QoS 0', bridge.waitingQos0Messages],
     ['Dropped at QoS 0', bridge.droppedQos0MessagesSinceStart],
+    ['Dropped as loops', bridge.loopedMessagesSinceStart],
+    ['Expired', bridge.expiredMessagesSinceStart],
     ['Skipped retained topics', bridge.skippedRetainedTopicCount],
   ] as const;
   const retry = `retrying in ${duration(retryInMs)}`;

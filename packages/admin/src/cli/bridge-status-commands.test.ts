@@ -31,11 +31,14 @@ it('shows what a target lacks besides the queue', () => {
   const shortfall = {
     waitingQos0Messages: 5,
     droppedQos0MessagesSinceStart: 7,
+    loopedMessagesSinceStart: 2,
+    expiredMessagesSinceStart: 3,
     skippedRetainedTopicCount: 1,
     skippedRetainedTopics: ['a b'],
   };
   const cloud = { name: 'cloud', state: 'connected', behindMs: 0, refused: 0, ...shortfall } as const;
-  const say = 'cloud  connected  lag 0 s  5 waiting at QoS 0  7 dropped at QoS 0  1 retained topic skipped: "a b"';
+  const say =
+    'cloud  connected  lag 0 s  5 waiting at QoS 0  7 dropped at QoS 0  2 dropped as loops  3 expired  1 retained topic skipped: "a b"';
   expect(allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [cloud] }] }, [])).toMatchObject([
     { ...shortfall, say },
   ]);

@@ -29,6 +29,8 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   rejectedMessagesSinceStart: bridge.refused,
   waitingQos0Messages: bridge.waitingQos0Messages,
   droppedQos0MessagesSinceStart: bridge.droppedQos0MessagesSinceStart,
+  loopedMessagesSinceStart: bridge.loopedMessagesSinceStart,
+  expiredMessagesSinceStart: bridge.expiredMessagesSinceStart,
   skippedRetainedTopicCount: bridge.skippedRetainedTopicCount,
   skippedRetainedTopics: bridge.skippedRetainedTopics,
 });

@@ -1,3 +1,8 @@
+import type { BridgeSessions } from '@robustmq/mqtt-broker/client';
+
+/** Records QoS 1 and 2 messages that the bridge has neither forwarded nor stored as dead letters. */
+export type OnDiscarded = (why: Parameters<NonNullable<BridgeSessions['onDiscarded']>>[1], messages: number) => void;
+
 /** The counters of a bridge since the process started. */
 export interface BridgeStats {
   /** Messages that the target has acknowledged. */
@@ -10,6 +15,8 @@ export interface BridgeStats {
   refused: number;
   /** Messages dropped because they were older than `max_age`. */
   tooOld: number;
+  /** Messages dropped because their Message Expiry Interval passed while they waited in the bridge. */
+  expired: number;
   /** Messages dropped by loop detection. */
   looped: number;
   /** The time of the target's last acknowledgement, on the bridge's clock; undefined if there was none. */
@@ -22,6 +29,7 @@ export const newBridgeStats = (): BridgeStats => ({
   received: 0,
   refused: 0,
   tooOld: 0,
+  expired: 0,
   looped: 0,
   acknowledgedAtMs: undefined,
 });

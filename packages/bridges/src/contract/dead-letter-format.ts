@@ -2,12 +2,16 @@
 
 import { deadLetterPrefix, type PublishPacket, splitRejection, withRejection } from '@robustmq/mqtt-broker/client';
 import { INBOUND_REASON_PREFIX } from '@robustmq/mqtt-broker/client/internal';
+import type { Clock } from '@robustmq/stdx/clock';
+import { EXPIRES_AT, exemptFromExpiry, expiresAtMsOf, expiringAt } from './message-expiry.js';
 import type { StreamEntry } from './stream-reader-interface.js';
 
 export { deadLetterPrefix, INBOUND_REASON_PREFIX };
 
 /** The broker appends this as the last user property if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
+/** The largest Message Expiry Interval. */
+const SECONDS_MAX = 0xffff_ffff;
 
 export interface DeadLetter {
   readonly packet: PublishPacket;
@@ -20,36 +24,63 @@ export interface DeadLetter {
 interface Resent extends PublishPacket {
   /** When the message became a dead letter. */
   readonly refusedAtMs?: number;
+  readonly reason?: string | undefined;
 }
 
+/** A dead letter does not expire. Its message's deadline follows the reason, where no publisher can put one. */
 export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: DeadLetter): PublishPacket {
-  const userProperties = withRejection(packet.properties?.userProperties ?? [], why, publishedAtMs);
+  const { messageExpiryInterval: _, userProperties: given = [], ...properties } = packet.properties ?? {};
+  const expiresAtMs = expiresAtMsOf(packet);
+  const deadline = expiresAtMs === undefined ? [] : [[EXPIRES_AT, String(expiresAtMs)] as const];
+  const userProperties = [...withRejection(given, why, publishedAtMs), ...deadline];
   return {
     ...packet,
     qos: 1,
     retain: false,
     dup: false,
     topicName: `${deadLetterPrefix(bridge)}${packet.topicName}`,
-    properties: { ...packet.properties, userProperties },
+    properties: { ...properties, userProperties },
   };
 }
 
 export const isInbound = ({ properties }: Partial<Pick<StreamEntry, 'properties'>>): boolean =>
   splitRejection(properties?.userProperties ?? []).reason?.startsWith(INBOUND_REASON_PREFIX) === true;
 
+/** When the message of a dead letter expires, in Unix milliseconds; undefined if it never does. */
+export function deadlineOf({ properties }: Partial<Pick<StreamEntry, 'properties'>>): number | undefined {
+  const [name, value] = splitRejection(properties?.userProperties ?? []).after[0] ?? [];
+  return name === EXPIRES_AT ? Number(value) : undefined;
+}
+
 /** Restores the original message from a dead letter, as the local broker would have delivered it. */
-export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {
-  const { before, acceptedAt, after: addedByBroker } = splitRejection(letter.properties?.userProperties ?? []);
+export function fromDeadLetter(
+  bridge: string,
+  letter: PublishPacket,
+  expiry?: { readonly clock: Clock; readonly resendsExpired?: boolean },
+): Resent {
+  const { before, acceptedAt, reason, after } = splitRejection(letter.properties?.userProperties ?? []);
+  const expiresAtMs = deadlineOf(letter);
+  const addedByBroker = expiresAtMs === undefined ? after : after.slice(1);
   const dated = addedByBroker.map(
     ([name, value]) => [name, name === PUBLISHED_AT ? (acceptedAt ?? value) : value] as const,
   );
-  return {
+  const message = {
     ...letter,
     topicName: letter.topicName.slice(deadLetterPrefix(bridge).length),
     properties: { ...letter.properties, userProperties: [...before, ...dated] },
     refusedAtMs: Number(addedByBroker.find(([name]) => name === PUBLISHED_AT)?.[1]),
+    reason,
   };
+  if (expiresAtMs === undefined || expiry === undefined) return message;
+  const { clock, resendsExpired } = expiry;
+  const seconds = Math.min(SECONDS_MAX, Math.max(0, Math.ceil((expiresAtMs - clock.wallTime()) / 1000)));
+  if (seconds === 0 && resendsExpired) return exemptFromExpiry(message, expiresAtMs);
+  const properties = { ...message.properties, messageExpiryInterval: seconds };
+  return expiringAt({ ...message, properties }, expiresAtMs, clock);
 }
+
+/** Why a resent message was a dead letter. If it has expired, it is stored as one again, with this reason. */
+export const formerReasonOf = (packet: Resent): string | undefined => packet.reason;
 
 /** Returns undefined for a message that is not being resent. */
 export const refusedAtMsOf = (packet: Resent): number | undefined => packet.refusedAtMs;

@@ -8,6 +8,7 @@
 //   - When the target accepts a message, all held messages are sent again. If the target had never rejected that
 //     message, the held ones are at fault, and their next rejection is final. Otherwise the target has recovered.
 //   - Held messages occupy the in-flight window. If they fill it, the bridge reconnects with a larger one.
+//   - An operator can end a hold. The held messages are then sent once more, and their rejection is final.
 
 import type { PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -22,7 +23,10 @@ export interface Holdable {
 
 /** The state that outlives a connection. */
 export interface RejectionHistory {
+  /** Negative after an operator has ended a hold, so that the next connection does not hold the same messages. */
   consecutiveRejections: number;
+  /** The hold of the latest connection. */
+  hold?: Pick<RejectionHold<Holdable>, 'size' | 'end'>;
   enlargedWindow?: { readonly messages: number; untilMs: number };
 }
 
@@ -59,6 +63,7 @@ export class RejectionHold<Item extends Holdable> {
   /** Rejections of messages up to this sequence number are final. */
   #finalUpTo = -1;
   #highestHeld = -1;
+  #isEnding = false;
   #retries = 0;
   #retryAtMs = 0;
   #why = '';
@@ -67,6 +72,12 @@ export class RejectionHold<Item extends Holdable> {
     this.window = Math.max(usualWindow, minimumWindow(history, clock));
     this.#history = history;
     this.#clock = clock;
+    history.hold = this;
+  }
+
+  /** The number of held messages, unless an operator has ended the hold. */
+  get size(): number {
+    return this.#isEnding ? 0 : this.#items.length + this.#retrying.size;
   }
 
   get isActive(): boolean {
@@ -91,6 +102,17 @@ export class RejectionHold<Item extends Holdable> {
     this.#retries = FULL_RETRY_EVERY - 1;
   }
 
+  /** Makes the next rejection of each held message final, and returns their number. */
+  end(): number {
+    const { size } = this;
+    if (size === 0) return 0;
+    this.#isEnding = true;
+    this.#finalUpTo = this.#highestHeld;
+    this.#history.consecutiveRejections = -size;
+    this.retryNow();
+    return size;
+  }
+
   /** Holds a message that would overtake a held one of its topic. Returns whether it did. */
   intercept(item: Item): boolean {
     if (!this.isActive) return false;
@@ -107,7 +129,7 @@ export class RejectionHold<Item extends Holdable> {
       history.enlargedWindow.untilMs = this.#clock.now() + ENLARGED.keptMs;
     // A resent dead letter that is rejected again says nothing about the target.
     const counted = items.filter((one) => one.sequence > this.#finalUpTo && refusedAtMsOf(one.packet) === undefined);
-    history.consecutiveRejections += counted.length;
+    history.consecutiveRejections += history.consecutiveRejections < 0 ? items.length : counted.length;
     if (counted.length === 0 || history.consecutiveRejections <= REJECTIONS_MAX) return 'dead letter';
     for (const item of items) this.#rejected.add(item);
     this.#why = why;
@@ -124,7 +146,7 @@ export class RejectionHold<Item extends Holdable> {
 
   /** Forgets a message that will not be sent again. */
   forget(item: Item): void {
-    if (this.#retrying.delete(item) && this.#items.length + this.#retrying.size === 0) this.#topics.clear();
+    if (this.#retrying.delete(item) && this.#items.length + this.#retrying.size === 0) this.#takeAll();
   }
 
   /** Ends the hold, and returns the messages to send again, oldest first. */
@@ -133,14 +155,20 @@ export class RejectionHold<Item extends Holdable> {
     if (!this.isActive && item.sequence > this.#finalUpTo) return NONE;
     if (this.#rejected.delete(item)) this.#finalUpTo = -1;
     else if (this.isActive) this.#finalUpTo = this.#highestHeld;
+    return this.#takeAll();
+  }
+
+  #takeAll(): readonly Item[] {
     this.#topics.clear();
     this.#retrying.clear();
     this.#retries = 0;
+    this.#isEnding = false;
     return this.#take(() => true);
   }
 
   /** Returns the messages to retry, oldest first. */
   takeRetries(): readonly Item[] {
+    if (this.#isEnding) return this.#takeAll();
     const isFull = ++this.#retries % FULL_RETRY_EVERY === 0;
     this.#backOff();
     const topics = new Set(this.#topics);
@@ -160,7 +188,8 @@ export class RejectionHold<Item extends Holdable> {
 
   #backOff(): void {
     const longestMs = Math.max(BACKOFF_MS.longest, BACKOFF_MS.perMessage * this.#items.length);
-    this.#retryAtMs = this.#clock.now() + Math.min(BACKOFF_MS.first * 2 ** this.#retries, longestMs);
+    if (!this.#isEnding)
+      this.#retryAtMs = this.#clock.now() + Math.min(BACKOFF_MS.first * 2 ** this.#retries, longestMs);
   }
 }
 

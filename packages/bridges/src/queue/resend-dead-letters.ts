@@ -1,9 +1,10 @@
 // Resends the dead letters of a bridge. They are not republished. Instead, the bridge's session subscribes to their
 // offset range and drains it like the backlog of a retired filter. No other subscriber receives them, and a resend
 // survives a restart. The queue record stores the last resent offset, so that each dead letter is resent once.
+// One that has expired or has no route is therefore stored again, where a later resend finds it.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { deadLetterPrefix, isInbound } from '../contract/dead-letter-format.js';
+import { deadLetterPrefix, deadlineOf, isInbound } from '../contract/dead-letter-format.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
 import { resumeOffset } from '../contract/stream-checkpoint.js';
 import type { StreamEntry } from '../contract/stream-reader-interface.js';
@@ -20,8 +21,14 @@ export interface ResendCount {
   readonly letters: number;
   /** Dead letters whose topic matches no `out` route. */
   readonly unrouted: number;
+  /** Dead letters that are skipped, because their message has expired. */
+  readonly expired: number;
   /** Whether counting stopped at the limit. */
   readonly hasMore: boolean;
+}
+
+export interface ResendOptions {
+  readonly includeExpired?: boolean | undefined;
 }
 
 /** Counting is limited because an operator is waiting for the result. */
@@ -30,6 +37,8 @@ const COUNTED_MAX = 10_000;
 export class DeadLetterResender {
   /** Whether enqueue() must be called before the next session opens. */
   isRequested = false;
+  /** The choice of the latest resend. After a restart, the expired dead letters that remain are skipped. */
+  includesExpired = false;
   readonly #name: string;
   readonly #out: TopicRoutes;
   readonly #deps: DeadLetterResenderDeps;
@@ -41,9 +50,11 @@ export class DeadLetterResender {
   }
 
   /** Errors: MetaError, StorageError. */
-  async request(): Promise<ResendCount> {
-    const count = await countDeadLetters(this.#name, this.#deps, this.#out);
-    this.isRequested ||= count.letters > 0 || count.hasMore;
+  async request({ includeExpired = false }: ResendOptions = {}): Promise<ResendCount> {
+    const count = await countDeadLetters(this.#name, this.#deps, { out: this.#out, includeExpired });
+    if (count.letters === 0 && !count.hasMore) return count;
+    this.isRequested = true;
+    this.includesExpired = includeExpired;
     return count;
   }
 
@@ -63,15 +74,17 @@ export class DeadLetterResender {
 export async function countDeadLetters(
   name: string,
   deps: DeadLetterResenderDeps,
-  out?: TopicRoutes,
+  { out, includeExpired = true }: ResendOptions & { readonly out?: TopicRoutes } = {},
 ): Promise<ResendCount> {
-  const count = { letters: 0, unrouted: 0, hasMore: false };
+  const count = { letters: 0, unrouted: 0, expired: 0, hasMore: false };
   for await (const letter of pending(name, deps)) {
     if (isInbound(letter)) continue;
-    count.hasMore = count.letters + count.unrouted === COUNTED_MAX;
+    count.hasMore = count.letters + count.unrouted + count.expired === COUNTED_MAX;
     if (count.hasMore) break;
     const topic = letter.topicName.slice(deadLetterPrefix(name).length);
-    count[out !== undefined && out.find(topic) === undefined ? 'unrouted' : 'letters']++;
+    const hasExpired = (deadlineOf(letter) ?? Number.POSITIVE_INFINITY) <= deps.clock.wallTime();
+    if (out !== undefined && out.find(topic) === undefined) count.unrouted++;
+    else count[hasExpired && !includeExpired ? 'expired' : 'letters']++;
   }
   return count;
 }

@@ -19,6 +19,8 @@ export interface BridgeReport {
   /** This field and the following ones are missing in the reports of earlier releases. */
   readonly waitingQos0Messages?: number | undefined;
   readonly droppedQos0MessagesSinceStart?: number | undefined;
+  readonly loopedMessagesSinceStart?: number | undefined;
+  readonly expiredMessagesSinceStart?: number | undefined;
   readonly skippedRetainedTopicCount?: number | undefined;
   readonly skippedRetainedTopics?: string[] | undefined;
 }
@@ -52,6 +54,8 @@ export async function bridgeReports(
         refused,
         waitingQos0Messages: shortfall?.waitingQos0Messages,
         droppedQos0MessagesSinceStart: shortfall?.droppedQos0Messages,
+        loopedMessagesSinceStart: stats.looped,
+        expiredMessagesSinceStart: stats.expired + stats.tooOld,
         skippedRetainedTopicCount: shortfall?.skippedRetainedTopics.length,
         skippedRetainedTopics: shortfall?.skippedRetainedTopics.slice(0, LISTED_TOPICS_MAX),
       },
@@ -90,6 +94,8 @@ export function describeBridge(
 function describeShortfall({
   waitingQos0Messages: waiting = 0,
   droppedQos0MessagesSinceStart: dropped = 0,
+  loopedMessagesSinceStart: looped = 0,
+  expiredMessagesSinceStart: expired = 0,
   skippedRetainedTopicCount: skipped = 0,
   skippedRetainedTopics: topics = [],
 }: Partial<BridgeReport>): string[] {
@@ -97,6 +103,8 @@ function describeShortfall({
   return [
     ...(waiting === 0 ? [] : [`${waiting} waiting at QoS 0`]),
     ...(dropped === 0 ? [] : [`${dropped} dropped at QoS 0`]),
+    ...(looped === 0 ? [] : [`${looped} dropped as ${looped === 1 ? 'a loop' : 'loops'}`]),
+    ...(expired === 0 ? [] : [`${expired} expired`]),
     ...(skipped === 0
       ? []
       : [`${skipped} retained ${skipped === 1 ? 'topic' : 'topics'} skipped: ${names.join(', ')}`]),

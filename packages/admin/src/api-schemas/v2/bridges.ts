@@ -13,6 +13,14 @@ export const BRIDGE_SHORTFALL = {
     .number()
     .optional()
     .describe('The QoS 0 messages that were dropped because the target was too slow, since the node started.'),
+  loopedMessagesSinceStart: z
+    .number()
+    .optional()
+    .describe('The messages that were dropped as loops, since the node started.'),
+  expiredMessagesSinceStart: z
+    .number()
+    .optional()
+    .describe('The messages that expired in the bridge, or passed its `max_age`, since the node started.'),
   skippedRetainedTopicCount: z
     .number()
     .optional()
