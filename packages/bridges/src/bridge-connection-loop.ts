@@ -8,7 +8,8 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type BridgeShortfall, type BridgeStats, newBridgeStats, type Stall } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
-import type { DeadLetterResender, ResendCount } from './queue/resend-dead-letters.js';
+import type { RejectionHistory } from './queue/rejection-hold.js';
+import type { DeadLetterResender, ResendCount, ResendOptions } from './queue/resend-dead-letters.js';
 
 /** An open connection to the target of a bridge. */
 export interface OpenSession {
@@ -19,6 +20,8 @@ export interface OpenSession {
   /** The reason why some messages are being retried, and the time of the next retry. */
   readonly stalled?: Stall | undefined;
   readonly refusal?: string | undefined;
+  /** The topic whose messages fill the window, so that other topics wait. */
+  readonly busyTopic?: string | undefined;
   retryNow?(): void;
   close(why: string): void;
 }
@@ -38,6 +41,7 @@ export interface BridgeDeps {
   /** Whether the queue must be prepared again. A stream change waits for that, so it also ends a backoff. */
   readonly hasStreamChanged?: () => Promise<boolean>;
   readonly resend: Pick<DeadLetterResender, 'request'>;
+  readonly hold?: () => RejectionHistory['hold'];
   readonly shortfall?: () => BridgeShortfall;
   /** Called when this node takes over the bridge, and whenever the bridge connects or disconnects while it owns it. */
   readonly onConnectionState?: ((state: '0' | '1') => void) | undefined;
@@ -104,6 +108,21 @@ export class Bridge {
     return this.#deps.shortfall?.();
   }
 
+  get busyTopic(): string | undefined {
+    return this.#session?.busyTopic;
+  }
+
+  get heldMessages(): number {
+    return this.#deps.hold?.()?.size ?? 0;
+  }
+
+  /** Turns the held messages into dead letters, except those that the target now accepts. Returns their number. */
+  rejectHeld(): number {
+    const held = this.#deps.hold?.()?.end() ?? 0;
+    this.retryNow();
+    return held;
+  }
+
   /** Skips the current backoff delay. */
   retryNow(): void {
     this.#session?.retryNow?.();
@@ -114,8 +133,8 @@ export class Bridge {
    * Makes the next session resend the dead letters, except those that were resent before. Errors: MetaError,
    * StorageError.
    */
-  resendDeadLetters(): Promise<ResendCount> {
-    return this.#deps.resend.request();
+  resendDeadLetters(options?: ResendOptions): Promise<ResendCount> {
+    return this.#deps.resend.request(options);
   }
 
   /** Stops the bridge. Unacknowledged messages stay queued in the broker. */

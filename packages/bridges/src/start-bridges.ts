@@ -9,6 +9,7 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Bridge } from './bridge-connection-loop.js';
+import type { OnDiscarded } from './contract/bridge-stats.js';
 import { PRESETS, type Preset, presetViolation } from './contract/cloud-broker-limits.js';
 import type { Sink } from './contract/sink-interface.js';
 import { TopicRoutes, unshared } from './contract/topic-routes.js';
@@ -19,6 +20,7 @@ import { checkConnection } from './mqtt/check-connection.js';
 import { defaultStateTopic, publishLocalState } from './mqtt/connection-state-topic.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
 import { DisconnectDiagnosis } from './mqtt/disconnect-diagnosis.js';
+import type { RelayHistory } from './mqtt/message-relay.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
 import { QoS0Budget } from './mqtt/qos0-budget.js';
 import { RetainedAttempts } from './mqtt/retained-attempts.js';
@@ -265,6 +267,8 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     warnedMs.set(warning, clock.now());
     logger.warn({ bridge: name }, `a bridge is connected, but ${warning}`);
   };
+  const onDiscarded: OnDiscarded = (why, messages) =>
+    broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages);
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
@@ -275,6 +279,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     prng: prng.fork(name),
     isOwner: () => isOwner(name),
     resend,
+    hold: () => history.hold,
     shortfall: () => ({
       waitingQos0Messages: urls.every(isBrokerUrl) ? qos0.waiting : undefined,
       droppedQos0Messages: qos0.dropped + (broker.admin.bridges.droppedFor?.(clientIdOf(name))?.messages ?? 0),
@@ -303,8 +308,8 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         history,
         allowance,
         onRejected,
-        onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) =>
-          broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages),
+        onDiscarded,
+        resendsExpired: resend.includesExpired && queue.name === name,
         onStalled,
         broker,
         records: deps.records,
@@ -325,7 +330,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   });
 }
 
-const newHistory = () => ({
+const newHistory = (): RelayHistory => ({
   errors: new Map<number, number>(),
   poison: new PoisonDetector(),
   consecutiveRejections: 0,

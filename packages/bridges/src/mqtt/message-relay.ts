@@ -22,7 +22,7 @@ import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
-import type { BridgeStats, Stall } from '../contract/bridge-stats.js';
+import type { BridgeStats, OnDiscarded, Stall } from '../contract/bridge-stats.js';
 import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js';
 import { type DeadLetter, INBOUND_REASON_PREFIX, toDeadLetter } from '../contract/dead-letter-format.js';
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
@@ -92,7 +92,7 @@ export interface MessageRelayDeps {
   readonly allowance: TransferAllowance;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
-  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
+  readonly onDiscarded: OnDiscarded;
   /** Called when a hold begins. */
   readonly onStalled: (why: string) => void;
   /** Ends the session because the remote broker accepts nothing. Messages stay queued. */

@@ -17,6 +17,7 @@ import {
   describeReason,
 } from '../client/client-connection.js';
 import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter-format.js';
+import { withExpiry } from '../contract/message-expiry.js';
 import type { ReadStream, StreamEntry } from '../contract/stream-reader-interface.js';
 import { BridgeError } from '../errors.js';
 
@@ -54,6 +55,8 @@ export interface LocalSessionDeps {
   readonly events: ConnectionEvents;
   /** While true, further QoS 1 messages stay unacknowledged, so that the next connection receives them. */
   readonly isDraining?: () => boolean;
+  /** Whether resent dead letters are sent although their messages have expired. */
+  readonly resendsExpired?: boolean;
 }
 
 export interface LocalSubscription {
@@ -90,11 +93,12 @@ export async function connectLocal(
   const { clock, events } = deps;
   // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.
   const prefix = deadLetterPrefix(name);
-  const onPublish = (packet: PublishPacket): void => {
-    if (packet.qos > 0 && deps.isDraining?.()) return;
+  const onPublish = (delivered: PublishPacket): void => {
+    if (delivered.qos > 0 && deps.isDraining?.()) return;
+    const packet = withExpiry(delivered, { isDated: publishedAt }, clock);
     if (!packet.topicName.startsWith(prefix)) events.onPublish(packet);
     else if (isInbound(packet)) connection.acknowledge(packet.packetId);
-    else events.onPublish(fromDeadLetter(name, packet));
+    else events.onPublish(fromDeadLetter(name, packet, deps));
   };
   const connection = createConnection(stream, 5, {
     clock,
