@@ -24,11 +24,12 @@ export const BROKER_KEYS = {
 } as const;
 
 /** The level that this broker reports. A release that adds frames or stored formats raises it by one. */
-export const FEATURE_LEVEL = 6;
+export const FEATURE_LEVEL = 7;
 
 /** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
 const REQUIRED_LEVELS = {
   bridgeOwners: 5,
+  bridgeSources: 7,
   compaction: 3,
   declaredQueues: 2,
   delegatedQueues: 4,
