@@ -26,7 +26,7 @@ import { NodeDiskSet } from './disk/node-disk-set.js';
 import { type OpenDisk, shareOf } from './disk/open-disk.js';
 import { describeAwaited } from './model/awaited-disk.js';
 import { JournalError } from './model/errors.js';
-import type { SegmentRecord } from './model/meta-records.js';
+import { isReplicated, type SegmentRecord } from './model/meta-records.js';
 import type { ResolvedJournalOptions } from './model/options.js';
 import type { ReplicaTransport } from './model/replica-transport.js';
 import type { RecoveredShard } from './recovery/recover-shards.js';
@@ -72,6 +72,7 @@ interface ShardRequest {
 const STALE_WRITER_CODES: ReadonlySet<string> = new Set(['SEQUENCE_GAP', 'END_MOVED']);
 /** Errors from a disk that accepts no writes. */
 const DISK_ERROR_CODES: ReadonlySet<string> = new Set(['DISK_FULL', 'FAILED']);
+const FIRST_EPOCH = 1;
 /** Minimum segment size. Smaller segments cost more in files and metadata records than they save. */
 const SMALLEST_SEGMENT_BYTES = 64 * KiB;
 /** How long close() waits for the object store: a quarter of the graceful shutdown timeout. */
@@ -366,10 +367,10 @@ export class JournalEngine {
     const { registry, options } = this.#deps;
     const { firstOffset } = options;
     const replication = this.replicationFactor;
-    const isReplicated = replication > 1 || this.replication.directory.policy.replicationFactor !== undefined;
+    const hasReplicas = replication > 1 || this.replication.directory.policy.replicationFactor !== undefined;
     const own = { replicas: [disk.replica], writer: undefined };
-    const { replicas, writer } = isReplicated ? await this.replication.placeFirst(id, disk.replica, replication) : own;
-    const epoch = 1;
+    const { replicas, writer } = hasReplicas ? await this.replication.placeFirst(id, disk.replica, replication) : own;
+    const epoch = FIRST_EPOCH;
     const first: SegmentRecord = { epoch, state: 'open', base: firstOffset, generation: 0, replicas };
     const shared = writer ? { replication, writer } : {};
     const record = { name: id, config, epoch, logStart: firstOffset, ...shared };
@@ -377,7 +378,7 @@ export class JournalEngine {
     // If the response was delayed, this node may have taken the shard over in the meantime.
     if (!created || this.shards.find(id)) return await this.#adopt(id, request);
     const handle = this.#addNew(created, disk);
-    if (isReplicated) this.replication.replicator.lead(handle, replicas);
+    if (hasReplicas) this.replication.replicator.lead(handle, replicas);
   }
 
   /** Changes a shard's retention. Updates the metadata first, so that the change survives a restart. */
@@ -392,10 +393,11 @@ export class JournalEngine {
     log.configure(config, segmentBytesOf(config, this.#deps.options));
   }
 
-  /** Handles a shard that already exists, because a concurrent local call or another node created it. */
+  /** Handles a shard that already exists, because another local call or another node created it. */
   async #adopt(id: ShardId, wanted: ShardRequest): Promise<void> {
     const found = await this.#deps.registry.findShard(id);
     if (!found) throw new StorageError('UNAVAILABLE', `shard ${id} is being deleted; retry`);
+    await this.#openIfCreatedHere(id, found);
     const handle = this.shards.find(id);
     if (
       !handle &&
@@ -409,6 +411,18 @@ export class JournalEngine {
     }
     if (!handle) throw new StorageError('UNAVAILABLE', `shard ${id} is written by another node`);
     await this.#adoptConfig(handle, wanted);
+  }
+
+  /**
+   * Opens an unreplicated shard that this node has registered without getting the response. No other node would. The
+   * shard is empty, because a restart, a move and a conversion each end its first epoch.
+   */
+  async #openIfCreatedHere(id: ShardId, found: RegisteredShard): Promise<void> {
+    const { uid, epoch } = found.record;
+    if (epoch !== FIRST_EPOCH || isReplicated(found.record) || this.shards.find(id)) return;
+    const first = (await this.#deps.registry.findSegment(uid, epoch))?.record;
+    const disk = first?.state === 'open' && first.replicas[0] && this.disks.of(first.replicas[0]);
+    if (disk && !this.shards.find(id)) this.#addNew(found, disk);
   }
 
   async deleteShard(id: ShardId, by: Claim | undefined): Promise<void> {
@@ -448,7 +462,10 @@ export class JournalEngine {
     try {
       const found = await this.#deps.registry.findShard(id);
       if (!found) return new StorageError('SHARD_NOT_FOUND', `no shard ${id}: create it first`);
+      await this.#openIfCreatedHere(id, found);
       const { writer } = found.record;
+      if (writer === undefined && this.shards.find(id))
+        return new StorageError('UNAVAILABLE', `shard ${id} has just been opened on this node; retry`);
       if (writer?.node === this.#deps.options.nodeId) {
         const { awaitedDisks } = this.replication.queue;
         const why = awaitedDisks.length > 0 ? `, which waits because ${describeAwaited(awaitedDisks)}` : '; retry';

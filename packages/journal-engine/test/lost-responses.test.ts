@@ -1,12 +1,16 @@
 // Tests lost responses to applied metadata requests. The journal must not assume that an unapplied change succeeded,
 // and every acknowledged record must survive the next startup.
 
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { parseShardId } from '@robustmq/storage-adapter';
+import { JournalError } from '../src/model/errors.js';
+import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import { startJournal } from '../src/start-journal.js';
 import { readAll, SimulatedJournal } from './simulated-journal.js';
+import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 const SEEDS = 12;
 const SMALL = {
@@ -71,4 +75,47 @@ it.each(['keep', 'compact'] as const)('a shard with cleanup %s retains acknowled
       disk.kill();
     }
   }
+});
+
+function loseResponseToNextCreation(): void {
+  const create = jest.spyOn(JournalMetadataStore.prototype, 'createShard');
+  create.mockImplementation(async function (this: JournalMetadataStore, ...given) {
+    create.mockRestore();
+    await this.createShard(...given);
+    throw new JournalError('UNAVAILABLE', 'the answer was lost');
+  });
+}
+
+it('a repeated creation opens the unreplicated shard that the first one has registered', async () => {
+  const world = new SimulatedJournal(SMALL);
+  const { disk, clock } = world;
+  const start = () => startJournal(world.options, { disk, clock, meta: world.meta.connect() });
+  const journal = await start();
+  loseResponseToNextCreation();
+  await expect(journal.storage.createShard('s', { cleanup: 'keep' })).rejects.toThrow('the answer was lost');
+  const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+  await journal.storage.append(shard, [{ payload: Buffer.from('first') }]);
+  await journal.close();
+  const restarted = await start();
+  expect(await readAll(restarted, shard)).toEqual(['0:first']);
+  await restarted.close();
+});
+
+it('in a cluster, any call opens such a shard, and only on the node that has registered it', async () => {
+  const cluster = new SimulatedNodes({ replicationFactor: 1 });
+  const [owner, peer] = cluster.nodes;
+  const shard = parseShardId('s');
+  await cluster.pass(2_000, () => Promise.all(cluster.nodes.map((node) => node.start())));
+  const outcomeOf = (call: () => Promise<unknown>) =>
+    cluster.pass(1_000, () =>
+      call().then(
+        () => 'done',
+        ({ code }) => code,
+      ),
+    );
+  loseResponseToNextCreation();
+  expect(await outcomeOf(() => lifeOf(owner).storage.createShard(shard, { cleanup: 'keep' }))).toBe('UNAVAILABLE');
+  expect(await outcomeOf(() => lifeOf(peer).storage.describeShard(shard))).toBe('NOT_LEADER');
+  expect(await outcomeOf(() => lifeOf(owner).storage.describeShard(shard))).toBe('UNAVAILABLE');
+  expect(await outcomeOf(() => lifeOf(owner).storage.append(shard, [{ payload: Buffer.from('first') }]))).toBe('done');
 });
