@@ -26,6 +26,16 @@ it('stays bounded over ten years of daily restarts, and never overstates an age'
   expect(Math.min(...ratios)).toBeGreaterThan(0.9);
 });
 
+it('gives the lower age to a time that fits both a clock that was ahead and a later run that was not stored', () => {
+  const runs: Sample[] = [
+    [0, 500 * HOUR], // the clock is ahead
+    [10 * HOUR, 10 * HOUR],
+    [300 * HOUR, 800 * HOUR],
+  ];
+  expect(uptimeSince({ uptimeMs: 301 * HOUR, runs, ends: {} }, 501 * HOUR)).toBe(HOUR);
+  expect(uptimeSince({ uptimeMs: 300 * HOUR, runs: runs.slice(0, 2), ends: {} }, 501 * HOUR)).toBe(299 * HOUR);
+});
+
 it('samples a growing log at least every 2% of the time', () => {
   const ends: Sample[] = [];
   for (let n = 1; n <= 5000; n++) addEnd(ends, [n, n], SAMPLES_MAX);

@@ -26,16 +26,21 @@ export function lastWallTime({ runs, uptimeMs }: UptimeHistory): number {
   return wallMs + uptimeMs - fromMs;
 }
 
-/** Returns the uptime since the wall clock read `stampMs`. A time between two runs belongs to the end of the first. */
+/**
+ * Returns the uptime since the wall clock read `stampMs`. A time between two runs belongs to the end of the first. That
+ * holds even if an earlier clock has shown it too, because it may come from a run that crashed before it was stored.
+ */
 export function uptimeSince({ runs, uptimeMs }: UptimeHistory, stampMs: number): number {
   let sinceRunMs: number | undefined;
+  let sinceGapMs: number | undefined;
   for (let i = runs.length - 1; i >= 0; i--) {
     const [fromMs, wallMs] = at(runs, i);
     if (stampMs < wallMs) continue;
     const atMs = fromMs + stampMs - wallMs;
-    const toMs = runs[i + 1]?.[0] ?? uptimeMs;
-    if (atMs <= toMs) return uptimeMs - atMs;
+    const [toMs, nextWallMs] = runs[i + 1] ?? [uptimeMs, wallMs];
+    if (atMs <= toMs) return sinceGapMs ?? uptimeMs - atMs;
     sinceRunMs ??= uptimeMs - toMs;
+    if (stampMs < nextWallMs) sinceGapMs ??= uptimeMs - toMs;
   }
   return sinceRunMs ?? uptimeMs - at(runs, 0)[0];
 }
