@@ -3,6 +3,7 @@ import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { registerShareGroupMetrics } from '../../src/api/metrics/share-group-metrics.js';
 import { BROKER_KEYS } from '../../src/cluster/broker-list.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine/contract/engine-options.js';
+import { GroupCoordinator } from '../../src/share-groups/coordinator/group-coordinator.js';
 import { DeletionStore } from '../../src/storage/losses/deletion-store.js';
 import { Cluster, type Life } from '../support/cluster-fixture.js';
 import type { ClientOptions, ScriptedClient } from '../support/scripted-client.js';
@@ -195,6 +196,24 @@ describe.each([
     await crash();
     expect((await join('#')).payloads).toEqual(['t/1']);
   });
+});
+
+it('the cursor that an earlier filter has left behind brings no deleted job back', async () => {
+  await start(2);
+  await declare('q filter=t/#');
+  // While a member may be unknown, the cursor of the old filter is kept for it.
+  const doubt = jest.spyOn(GroupCoordinator.prototype, 'knowsAllMembers', 'get').mockReturnValue(false);
+  const review = jest.spyOn(GroupCoordinator.prototype, 'review').mockReturnValue();
+  await declare('q filter=t/a/#', 't/#');
+  doubt.mockRestore();
+  await publish('t/a/1', 't/a/2');
+  await cluster.during(admin().delete('q'));
+  await declare('q filter=t/a/#');
+  await publish('t/a/3');
+  await declare('q filter=t/#', 't/a/#');
+  review.mockRestore();
+  expect((await join('t/#')).payloads).toEqual(['t/a/3']);
+  expect(await deletions()).toEqual(['2: the queue was deleted']);
 });
 
 it('a persistent member makes the backlog of its group durable', async () => {

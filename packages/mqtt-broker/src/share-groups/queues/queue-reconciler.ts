@@ -54,6 +54,9 @@ const SUBSCRIPTION = {
   subscriptionIdentifier: undefined,
 } as const;
 
+const hasNewFilter = (before: QueueRecord | undefined, { state, queue }: QueueRecord): boolean =>
+  state === 'creating' || (state === 'changingFilter' && before?.queue.filter !== queue.filter);
+
 export class QueueReconciler {
   readonly #deps: QueueReconcilerDeps;
   readonly #log: RateLimitedLog;
@@ -76,7 +79,7 @@ export class QueueReconciler {
       const record = store.records.get(group);
       this.#replaceMembers(subscriptionsOf(before), subscriptionsOf(record));
       if (record === undefined) this.#steps.delete(group);
-      else this.#coordinate(record, record.state === 'creating' ? 'new' : 'known');
+      else this.#coordinate(record, hasNewFilter(before, record) ? 'new' : 'known');
     }
   }
 
@@ -95,9 +98,10 @@ export class QueueReconciler {
     return { id, stage: record.rewoundAt?.some((end, shard) => (cursors[shard] ?? 0) < end) ? 'rewound' : 'passed' };
   }
 
-  /** Returns the queue's current filter, if this group may be left over from an earlier one. */
+  /** Returns the filter that has the queue's backlog, if this group may be left over from an earlier one. */
   successorOf({ group, filter }: GroupName): string | undefined {
     const record = this.#deps.store.records.get(group);
+    if (record?.state === 'changingFilter' && record.queue.filter === filter) return record.previousFilter;
     return record?.rewoundAt !== undefined && record.queue.filter !== filter ? record.queue.filter : undefined;
   }
 
@@ -119,10 +123,12 @@ export class QueueReconciler {
     }
   }
 
+  /** `age` is that of the current filter. A new one ignores a cursor that was left behind by an ended group. */
   #coordinate(record: QueueRecord, age: 'new' | 'known'): void {
     const { clock, store, shareDispatcher, groupCoordinator } = this.#deps;
     if (!shareDispatcher.isCoordinator) return;
-    for (const name of subscriptionsOf(record)) void groupCoordinator.ensureCursor(name, age);
+    for (const name of subscriptionsOf(record))
+      void groupCoordinator.ensureCursor(name, name.filter === record.queue.filter ? age : 'known');
     if (record.state === 'active') return;
     const { group } = record.queue;
     const complete = () => store.complete(group, (current) => this.#carryOut(current));
