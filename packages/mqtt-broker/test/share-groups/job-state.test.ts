@@ -6,6 +6,7 @@ import { PermanentJobError, type WorkHandler, type WorkOptions } from '../../src
 import { PacketType } from '../../src/protocol/packets.js';
 import { JobIds } from '../../src/share-groups/jobs/job-id.js';
 import { CachedPageReader } from '../../src/storage/log/cached-page-reader.js';
+import { DeletionStore } from '../../src/storage/losses/deletion-store.js';
 import { TestBroker } from '../../src/testing/index.js';
 
 const warn = jest.fn();
@@ -122,6 +123,36 @@ describe.each(['restart', 'kill'] as const)('after %s()', (stop) => {
     expect(await test.broker.admin.shareGroups.list()).toMatchObject([{ backlog: 300 }]);
   });
 });
+
+it.each([[['q/a']], [['q/a', 'q/#']]])(
+  'a restart does not restore the retries that the filters %j have deleted',
+  async (filters) => {
+    await test.broker.queues.add('q', { filter: 'q/#', retryDelayMs: 60_000 });
+    const client = await test.connect();
+    await client.subscribe('$share/q/q/#', { qos: 1 });
+    for (const topicName of ['q/a', 'q/b', 'q/a']) {
+      await publish([topicName], topicName);
+      client.ack(PacketType.puback, (await client.receive('publish')).packetId, 0x80);
+    }
+    client.disconnect();
+    await passSeconds(2);
+    for (const filter of filters) {
+      const { shareGroups } = test.broker.admin;
+      const changed = shareGroups.declare(
+        { group: 'q', filter },
+        { replacesFilter: shareGroups.declaration('q')?.filter },
+      );
+      await Promise.all([changed, passSeconds(2)]);
+    }
+    await test.restart();
+    await Promise.all([test.broker.admin.shareGroups.delete('q'), passSeconds(2)]);
+    const records = await new DeletionStore(test.meta).list();
+    expect(records.map(({ messages, cause }) => `${messages}: ${cause}`).sort()).toEqual([
+      '1: the filter of the queue was changed',
+      '2: the queue was deleted',
+    ]);
+  },
+);
 
 it('writes nothing for jobs that succeed, and deletes the record of one that has failed', async () => {
   await work(({ payload }, { attempt }) => String(payload) === 'x' && attempt === 1 && fail());

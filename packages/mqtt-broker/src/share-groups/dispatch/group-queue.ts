@@ -135,6 +135,7 @@ interface QueueSource {
   readonly returnJob: ((shard: number, job: ReturnedJob) => boolean) | undefined;
   reread(at: StoredAt): Promise<Reread>;
   unsettledPositions(): (at: StoredAt) => boolean;
+  mayBeDeleted(topicName: string, at: StoredAt): boolean;
   excludeFromReads<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[];
   assign(at: StoredAt | undefined): void;
   settle(at: StoredAt | undefined): void;
@@ -932,7 +933,9 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     for (const [id, record] of this.history.records ?? []) {
       const at = this.#deps.jobIds.positionOf(id);
       const isDelayed = record.status.state === 'waiting' && record.status.delayMs > 0 && !record.isUnlogged;
-      if (at !== undefined && isDelayed && !adopted.has(id)) known.push({ id, at, record });
+      if (at === undefined || !isDelayed || adopted.has(id)) continue;
+      // A record outlasts a job that a change of the filter has deleted. The reader skips such a job.
+      if (!record.origin || !this.#source.mayBeDeleted(record.origin.topicName, at)) known.push({ id, at, record });
     }
     for (const { id, at, record } of this.#source.excludeFromReads(known))
       if (record === undefined) this.#assignAdopted(adopted.take(id));

@@ -54,7 +54,7 @@ export interface WaitingMessage {
   readonly at: StoredAt | undefined;
 }
 
-export type MessagePredicate = (message: OutgoingMessage, at: StoredAt) => boolean;
+export type MessagePredicate = (message: Pick<OutgoingMessage, 'topicName' | 'publishedAtMs'>, at: StoredAt) => boolean;
 
 export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly cursors: Pick<CursorCommitter, 'moved'>;
@@ -353,6 +353,11 @@ export class ShareBacklog implements CursorOwner {
   #matches(message: OutgoingMessage, at: StoredAt): boolean {
     if (message.qos === 0 || !topicMatches(this.name.filter, message.topicName)) return false;
     return this.isDeleted?.(message, at) !== true;
+  }
+
+  /** Returns whether a change of the filter may have deleted a job whose publish time is unknown. */
+  mayBeDeleted(topicName: string, at: StoredAt): boolean {
+    return !topicMatches(this.name.filter, topicName) || this.isDeleted?.({ topicName, publishedAtMs: 0 }, at) === true;
   }
 
   /** Returns the unsettled messages that are not in the log, oldest first, without resent dead letters. */
