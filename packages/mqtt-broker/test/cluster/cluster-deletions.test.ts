@@ -196,3 +196,27 @@ it('a Clean Start is recorded although the response to the deletion of the sessi
     { code: 'cleanStart', queues: [{ name: 'pump', messages: 1 }] },
   ]);
 });
+
+it('messages in flight that a peer may have taken with an unconfirmed move are no exact discard', async () => {
+  const [cluster, a, b] = await threeBrokers({});
+  await using _cluster = { [Symbol.asyncDispose]: () => cluster.close() };
+  const client = await cluster.connect(a, { ...session('pump'), acks: 'manual' });
+  client.subscribe('jobs/#', { qos: 1 });
+  await cluster.pass(100);
+  await cluster.during(a.engine.publish({ topicName: 'jobs/1', payload: Buffer.from('x'), qos: 1, retain: false }));
+  client.unsubscribe('jobs/#');
+  await cluster.pass(100);
+  await cluster.during(client.disconnect());
+  const { transact } = b.meta;
+  b.meta.transact = (...given) => {
+    b.meta.transact = transact;
+    cluster.part(b, a); // the previous broker does not learn the outcome
+    return transact(...given);
+  };
+  const moved = await cluster.connect(b, session('pump'));
+  for (let second = 0; second < 15; second++) await cluster.pass(1000);
+  expect(moved.payloads).toEqual(['x']);
+  expect(await new DeletionStore(cluster.meta).list('all')).toMatchObject([
+    { code: 'unsubscribed', queues: [{ name: 'pump', messages: 1, isExact: false }] },
+  ]);
+});

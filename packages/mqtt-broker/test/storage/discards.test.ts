@@ -116,7 +116,7 @@ it('records the unacknowledged messages of an ended replay, if a shutdown cannot
   jest.spyOn(Qos2SessionLog.prototype, 'appendSaved').mockRejectedValueOnce(new Error('down'));
   await test.restart();
   expect(await respond(await resume('billing'))).toBe(2);
-  expect(await recorded()).toEqual(['billing 2 unsubscribed']);
+  expect(await recorded()).toEqual(['billing ~2 unsubscribed']);
 });
 
 describe('A replay', () => {

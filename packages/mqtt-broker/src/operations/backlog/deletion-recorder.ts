@@ -204,7 +204,9 @@ export class DeletionRecorder {
       cursorsByFilter.collect(topic, matching);
       return !matching.some((from) => at && at.offset >= (from[at.shard] ?? 0));
     };
-    this.#add(reason, session.clientId, narrowed(new SessionBacklog(session, log).unsubscribedInflight(), isLost));
+    const inflight = narrowed(new SessionBacklog(session, log).unsubscribedInflight(), isLost);
+    // A transfer or a save that was not confirmed may still have succeeded.
+    this.#add(reason, session.clientId, inflight, { isUpperBound: true });
   }
 
   /** A partly readable subscription skips messages all the time. That is routine unless earlier rules allowed them. */
