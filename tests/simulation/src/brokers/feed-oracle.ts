@@ -4,7 +4,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { decodeRecord } from '@robustmq/mqtt-broker/internal';
-import type { AppendListener, ShardId, ShardStorage, StoredRecord } from '@robustmq/storage-adapter';
+import type { AppendListener, ShardId, ShardStorage, StoredRecord, WatchOptions } from '@robustmq/storage-adapter';
 
 /** A page of far-storage.ts. */
 export interface WithOmitted {
@@ -21,19 +21,21 @@ interface FeedOracle {
 
 export function checkOmissions(storage: ShardStorage, oracle: FeedOracle): void {
   const watch = storage.watch.bind(storage);
-  storage.watch = (shard: ShardId, listener: AppendListener) =>
-    watch(shard, {
-      ...listener,
-      onPage: (page) =>
-        listener.onPage({
-          ...page,
-          // A page may wait, and then be rejected. The broker reads this field only when it accepts the page.
-          get omittedBytes() {
-            check(shard, (page as WithOmitted).omitted ?? [], oracle);
-            return undefined;
-          },
-        }),
-    });
+  const checked = (shard: ShardId, listener: AppendListener): AppendListener => ({
+    ...listener,
+    onPage: (page) =>
+      listener.onPage({
+        ...page,
+        // A page may wait, and then be rejected. The broker reads this field only when it accepts the page.
+        get omittedBytes() {
+          check(shard, (page as WithOmitted).omitted ?? [], oracle);
+          return undefined;
+        },
+      }),
+  });
+  // The form with options yields only log ends, so it has nothing to check.
+  storage.watch = ((shard: ShardId, given: AppendListener | WatchOptions = {}) =>
+    'onPage' in given ? watch(shard, checked(shard, given)) : watch(shard, given)) as ShardStorage['watch'];
 }
 
 function check(id: ShardId, omitted: readonly StoredRecord[], oracle: FeedOracle): void {
