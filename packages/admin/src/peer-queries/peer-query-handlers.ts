@@ -1,12 +1,12 @@
 // Handles dashboard queries about this node, whichever node received the browser's request.
 
-import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { stillStarting, unsupportedByVersion } from '@robustmq/node-runtime/internal';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { EarlierEventKind } from '../api-schemas/index.js';
+import { retryBridge } from './bridge-query-handlers.js';
 import { closestMatch } from './closest-match.js';
 import { inspectionHandlers } from './inspection-query-handlers.js';
 import { firstLevel, messageOf, payloadOf } from './message-to-json.js';
@@ -261,16 +261,4 @@ async function topics({ admin }: RunningBroker, input: Input<'topics'>): Promise
     uncountedSample: input.isSampled ? [...found.uncountedSample] : undefined,
     more: Array.from(found.more, ([branch, count]) => ({ branch: branch ?? null, count })),
   };
-}
-
-/** Does nothing unless this node runs the bridge. Errors: MetaError, StorageError. */
-async function retryBridge(
-  bridges: readonly Bridge[],
-  { name, resend }: Input<'retry bridge'>,
-): Promise<QueryResult<'retry bridge'>> {
-  const running = bridges.filter(({ state }) => state.kind !== 'elsewhere');
-  const bridge = running.find((one) => one.name === name);
-  const count = resend ? await bridge?.resendDeadLetters() : undefined;
-  bridge?.retryNow();
-  return { running: running.map((one) => one.name), ...count };
 }

@@ -23,6 +23,7 @@ import {
 } from '../api-schemas/index.js';
 import { BRIDGE_SHORTFALL } from '../api-schemas/v2/bridges.js';
 import { BrokerConfig } from '../api-schemas/v2/config-revisions.js';
+import { RETRY_BRIDGE } from './bridge-query-schemas.js';
 import { INSPECTION_QUERIES } from './inspection-query-schemas.js';
 
 const topicRow = TopicRow.extend({
@@ -180,17 +181,7 @@ export const QUERIES = {
       problems: z.array(z.object({ name: z.string(), message: z.string() })).optional(),
     }),
   },
-  /** Makes the bridge retry immediately, and optionally resend its dead letters. */
-  'retry bridge': {
-    input: z.object({ name: z.string(), resend: z.boolean() }),
-    answer: z.object({
-      /** The names of the bridges that the node runs. */
-      running: z.array(z.string()),
-      letters: z.number().optional(),
-      unrouted: z.number().optional(),
-      hasMore: z.boolean().optional(),
-    }),
-  },
+  'retry bridge': RETRY_BRIDGE,
   'silent topics': { input: z.object({ limit: z.number() }), answer: silentTopics },
   ...INSPECTION_QUERIES,
   /** Calls a method of GroupAdmin (packages/kafka-server) on a node that has a Kafka listener. */
