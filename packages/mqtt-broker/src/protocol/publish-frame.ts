@@ -226,3 +226,12 @@ function encodeProperties(message: MessageProperties | undefined, shape: Publish
   writer.closeProperties(lengthAt);
   return writer.body();
 }
+
+/** A frame is ordered relative to those of its publisher and of its topic. One with the RETAIN flag is relative to all. */
+export type FrameOrigin = { readonly publisherId: string; readonly topicName: string } | 'retained';
+
+/** Copies the fields, so that a waiting frame does not keep its message in memory. */
+export const originOf = (
+  { publisherId, topicName }: Exclude<FrameOrigin, 'retained'>,
+  { retain }: { readonly retain: boolean },
+): FrameOrigin => (retain ? 'retained' : { publisherId, topicName });

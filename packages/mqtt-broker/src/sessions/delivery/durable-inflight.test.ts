@@ -30,7 +30,7 @@ it('a large payload does not retain its page while it waits for the session log 
   // a partial stub
   const entry = { packetId: 1, qos: 2, kind: 'subscription', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight;
   inflight.add(entry);
-  expect(inflight.enqueue(entry, unsent)).toBe('later');
+  inflight.enqueue(entry, unsent, { publisherId: 'p', topicName: 't' });
   const written: Buffer[] = [];
   const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
   // a partial stub

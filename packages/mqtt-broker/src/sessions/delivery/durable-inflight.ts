@@ -5,8 +5,9 @@
 //     is sent. After a restart the broker therefore resends with the same packet id, and never resends a released
 //     message. If a message cannot be resent, the broker sends PUBREL for it. Otherwise the client would treat the next
 //     message with that id as a duplicate [MQTT-4.3.3-10].
-//   - Messages are sent in log order, even while one of them waits for the session log (publish-path.ts). QoS 0
-//     messages are queued after the waiting messages, so that an older value never arrives after a newer one.
+//   - Messages are sent in log order, even while one of them waits for the session log (publish-path.ts). A QoS 0
+//     message is queued after the waiting messages if one has its publisher or its topic, so that an older value never
+//     arrives after a newer one. So is a retained message, and any that follows one. The others must not wait for storage.
 //   - If a session log write fails, the connection is closed and the write is retried on the next connection.
 //   - A stored QoS 2 message of a share group or replay belongs to the session once it is logged. It stays with this
 //     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it. If the client rejects it, it
@@ -15,7 +16,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { PublishFrame } from '../../protocol/publish-frame.js';
+import type { FrameOrigin, PublishFrame } from '../../protocol/publish-frame.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import { OffsetSets } from '../../storage/log/offset-sets.js';
 import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
@@ -41,6 +42,7 @@ import { PacketIdState, type PacketIds } from './packet-id-table.js';
 import { fromLoggedPosition, type LoggedPosition, NO_POSITION, toLoggedPosition } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import type { ReplayProgress, SavedDelivery, SavedInflight } from './saved-inflight.js';
+import { WaitingOrigins } from './waiting-origins.js';
 
 export type OutboundStep = 'sent' | 'replayed' | 'received' | 'completed' | 'replaysChanged';
 
@@ -92,6 +94,7 @@ export interface DurableInflightDeps {
 interface Outgoing {
   readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'mayBeDuplicate'>;
   readonly frame: PublishFrame;
+  readonly origin: FrameOrigin;
 }
 
 /** Placeholder entry for all queued QoS 0 frames. */
@@ -120,6 +123,8 @@ export class DurableInflight implements PacketIds {
   readonly #restored = new OffsetSets();
   /** Frames blocked by a pending session log write. Usually empty. */
   #outgoing: Outgoing[] = [];
+  /** The origins in `#outgoing`. Counted only once a QoS 0 frame has arrived while they wait. */
+  #origins: WaitingOrigins | undefined;
   /** Bytes of QoS 0 in `#outgoing`. */
   #outgoingBytes = 0;
   /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
@@ -290,25 +295,32 @@ export class DurableInflight implements PacketIds {
     this.assignedBytes += leasedBytesOf(entry);
   }
 
-  /** Returns `now` if the caller may write the frame immediately. Otherwise queues the frame. */
-  enqueue(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
+  /** Queues a QoS 2 frame, or a QoS 1 frame that must follow one. */
+  enqueue(entry: Inflight, frame: PublishFrame, origin: FrameOrigin): void {
     assert(entry.qos === 1 || entry.stage === 'unsent', 'a QoS 2 message must be logged before it is sent');
     assert(this.#entries.get(entry.packetId) === entry, 'a queued entry must be in flight');
-    if (entry.qos === 1 && this.#outgoing.length === 0) return 'now';
     if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may be slow
-    this.#outgoing.push({ entry, frame });
+    this.#outgoing.push({ entry, frame, origin });
+    this.#origins?.count(origin, 1);
     if (entry.qos === 2) this.logStage(entry);
-    return 'later';
   }
 
-  /** Queues a QoS 0 frame. Returns the frames that must be sent now because the queue is over its limit. */
-  enqueueQoS0(frame: PublishFrame): readonly Outgoing[] {
+  /** Returns the QoS 0 frames to send now: this one if it need not wait, or all if the queue is over its limit. */
+  enqueueQoS0(frame: PublishFrame, origin: FrameOrigin): readonly Outgoing[] {
     assert(this.#outgoing.length > 0, 'QoS 0 is queued only after earlier messages');
-    this.#outgoing.push({ entry: QOS_0, frame });
+    if (this.#origins === undefined) {
+      this.#origins = new WaitingOrigins();
+      for (const waiting of this.#outgoing) this.#origins.count(waiting.origin, 1);
+    }
+    const next = { entry: QOS_0, frame, origin };
+    if (!this.#origins.precede(origin)) return [next];
+    this.#outgoing.push(next);
+    this.#origins.count(origin, 1);
     this.#outgoingBytes += frame.bytes;
     if (this.#outgoingBytes <= QOS_0_BYTES_MAX) return [];
     const leaving = this.#outgoing.filter(({ entry }) => entry === QOS_0);
     this.#outgoing = this.#outgoing.filter(({ entry }) => entry !== QOS_0);
+    this.#origins = undefined;
     this.#outgoingBytes = 0;
     return leaving;
   }
@@ -317,6 +329,8 @@ export class DurableInflight implements PacketIds {
   *takeOutgoing(): Generator<Outgoing> {
     for (let next = this.#outgoing[0]; next !== undefined && next.entry.stage !== 'unsent'; next = this.#outgoing[0]) {
       this.#outgoing.shift();
+      if (this.#outgoing.length === 0) this.#origins = undefined;
+      this.#origins?.count(next.origin, -1);
       if (next.entry === QOS_0) this.#outgoingBytes -= next.frame.bytes;
       yield next;
     }
@@ -329,6 +343,7 @@ export class DurableInflight implements PacketIds {
   /** Clears the queue on disconnect. QoS 1 and 2 messages stay in flight and are sent when the session resumes. */
   clearOutgoing(): void {
     this.#outgoing = [];
+    this.#origins = undefined;
     this.#outgoingBytes = 0;
   }
 

@@ -31,7 +31,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../../access/authorizer.js';
 import { expiryNow, fits, type OutgoingMessage } from '../../protocol/outgoing-message.js';
-import type { PublishFrame } from '../../protocol/publish-frame.js';
+import { originOf, type PublishFrame } from '../../protocol/publish-frame.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
 import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
 import type { CursorOwner } from '../../storage/log/cursor-owner-interface.js';
@@ -582,11 +582,12 @@ export class PersistentSessionDelivery
     this.#inflight.add(entry);
     const link = this.#link;
     assert(link, 'a handshake requires a connection');
-    if (this.#inflight.enqueue(entry, frame) === 'later') {
+    if (qos === 2 || this.#inflight.hasOutgoing) {
+      this.#inflight.enqueue(entry, frame, originOf(message, { retain: message.retain && terms.retainAsPublished }));
       link.port.writeBuffer.expect(frame);
       link.port.writeBuffer.leaveShared();
-      link.port.lineUp ??= (next) => {
-        for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
+      link.port.lineUp ??= (next, origin) => {
+        for (const leaving of this.#inflight.enqueueQoS0(next, origin)) write(link, leaving.entry, leaving.frame);
       };
       return 0; // queued without a topic alias, which could be overtaken
     }

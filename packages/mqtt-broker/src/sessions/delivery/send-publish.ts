@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type FrameShape, fits, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
-import type { PublishFrame } from '../../protocol/publish-frame.js';
+import { originOf, type PublishFrame } from '../../protocol/publish-frame.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { Assignment, Exclusion, GroupAssignment, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
@@ -57,7 +57,7 @@ export function sendPublish<Sent extends Sending>(
   stats.onDelivered(message.payload.length);
   if (stats.traces.isOn) traceSent(port, message, shape, stats);
   if (lineUp !== undefined) {
-    lineUp(frame); // without a topic alias, which could be overtaken
+    lineUp(frame, originOf(message, shape)); // without a topic alias, which could be overtaken
     return 'sent';
   }
   let packetId = 0;

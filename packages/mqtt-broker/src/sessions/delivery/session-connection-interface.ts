@@ -4,7 +4,7 @@ import type { PayloadWait } from '../../limits/payload-wait.js';
 import type { ProtocolCheck } from '../../limits/protocol-checks.js';
 import type { ConnectionWriteBuffer } from '../../network/buffers/connection-write-buffer.js';
 import type { SubscriptionRequest } from '../../protocol/packets.js';
-import type { PublishFrame } from '../../protocol/publish-frame.js';
+import type { FrameOrigin, PublishFrame } from '../../protocol/publish-frame.js';
 import type { ReasonCode } from '../../protocol/reason-codes.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { DeliveredMessage, DeliveryChange } from './in-process-message-types.js';
@@ -75,9 +75,9 @@ export interface SessionPort extends ClientIdentity {
   /** One-shot callback, invoked when the socket has drained or the client has disconnected. */
   onceWritable?: (() => void) | undefined;
   /**
-   * Set while a QoS 2 message waits for the session log. Queues QoS 0 frames so that they are sent after that message.
+   * Set while a QoS 2 message waits for the session log. Takes QoS 0 frames, and queues those that must follow it.
    */
-  lineUp?: ((frame: PublishFrame) => void) | undefined;
+  lineUp?: ((frame: PublishFrame, origin: FrameOrigin) => void) | undefined;
   /**
    * True if the socket is above its high-water mark or the client is disconnecting. QoS 0 then uses the burst
    * allowance, QoS 1 and 2 stay in the log, and shared messages go to other group members.
