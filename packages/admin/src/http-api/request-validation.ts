@@ -81,7 +81,11 @@ export async function readBody(request: IncomingMessage): Promise<Buffer> {
       if (bytes > BODY_BYTES_MAX) break;
     }
   } catch {
-    throw new OperationError('INVALID_REQUEST', 'The body is incomplete.'); // the client disconnected or timed out
+    // The client has disconnected or timed out. Node then ends the iteration, but keeps what has arrived.
+    if (!request.complete) throw new OperationError('INVALID_REQUEST', 'The body is incomplete.');
+    const rest: Buffer = request.read() ?? Buffer.alloc(0);
+    chunks.push(rest);
+    bytes += rest.length;
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
   return Buffer.concat(chunks);
