@@ -35,8 +35,8 @@ export interface ExtendedConnection extends SessionPort {
   readonly cleanStart: boolean;
   readonly requestedSessionExpiry: number;
   readonly deferredCalls: DeferredCalls;
-  /** Whether reading is paused for the authorization of a PUBLISH or SUBSCRIBE. */
-  readonly isAuthorizing: boolean;
+  /** The pending authorization of a PUBLISH or SUBSCRIBE, for which reading is paused. */
+  readonly authorization: Promise<unknown> | undefined;
   closeByExtension(): void;
 }
 

@@ -140,6 +140,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #onServed: (() => void) | undefined;
   /** See SessionPort. */
   hasUndecidedSubscribe = false;
+  /** The pending authorization of a PUBLISH or SUBSCRIBE, for which reading is paused. */
+  authorization: Promise<unknown> | undefined;
   /** Set from CONNACK until the connection ends. */
   link: LinkToSession | undefined;
 
@@ -462,7 +464,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #checkServed(): void {
     const onServed = this.#onServed;
     if (onServed === undefined || this.isHeldBy(Hold.permission | Hold.quota) || this.#decoder.hasWaiting) return;
-    if (this.link?.isPublishing === true) return;
+    if (this.link?.isPublishing || this.link?.hasPartsLeft) return;
     this.isFinishing = false;
     this.#onServed = undefined;
     onServed();
@@ -813,7 +815,9 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #afterPermission<Answer>(answer: Promise<Answer>, go: (link: LinkToSession, answer: Answer) => void): void {
     assert(!this.isHeldBy(Hold.permission), 'only one packet can await authorization');
     this.hold(Hold.permission);
+    this.authorization = answer;
     void answer.then((settled) => {
+      this.authorization = undefined;
       this.#deps.ownership.refresh();
       if (this.link !== undefined) go(this.link, settled);
       this.#owner.resumed();

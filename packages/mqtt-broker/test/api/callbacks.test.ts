@@ -2,7 +2,9 @@
 
 import { Duplex } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
+import { nullLogger } from '@robustmq/stdx/logger';
 import type { BrokerHooks, QoS } from '../../src/index.js';
+import { encodePublish } from '../../src/protocol/publish-frame.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../../src/testing/index.js';
 
 const persistent = (clientId: string, receiveMaximum = 100) => ({
@@ -472,29 +474,61 @@ describe('client.publish() of the aedes API', () => {
   });
 
   it.each(['authorizePublish', 'authorizeSubscribe', 'published'] as const)(
-    'fails at once without room if %s awaits it',
+    'fails without room if %s awaits it, and at once the next time',
     async (handler) => {
       await using test = await start();
       const { aedes } = test.broker;
       const device = await test.connect(persistent('device', 1));
       sendAll(test, ['takes the window']);
-      let failure: Error | undefined;
+      const failures: (string | undefined)[] = [];
       const reply = (done: () => void) =>
         aedes.clients['device']?.publish({ topic: 'direct', payload: 'reply', qos: 1 }, (error) => {
-          failure = error;
+          failures.push(error?.message);
           done();
         });
       if (handler === 'authorizePublish') aedes.authorizePublish = (_client, _packet, done) => reply(() => done(null));
       else if (handler === 'published') aedes.published = (_packet, _client, done) => reply(() => done(null));
       else aedes.authorizeSubscribe = (_client, asked, done) => reply(() => done(null, asked));
       await device.receive('publish');
-      await device.subscribe('other');
-      device.publish({ topicName: 't', qos: 1 });
-      await device.receive('puback');
+      for (const topicName of ['a', 'b', 'c'])
+        if (handler === 'authorizeSubscribe') void device.subscribe(topicName);
+        else device.publish({ topicName, qos: 1 });
       await test.idle();
-      expect(failure?.message).toContain('has no room');
+      expect(failures).toEqual([]);
+      await test.advance(2000);
+      expect(failures).toEqual(numbers(3).map(() => expect.stringContaining('has no room')));
+      expect(device.isOpen).toBe(true);
     },
   );
+
+  it('waits for room while authorizations that do not await it follow each other', async () => {
+    await using test = await start();
+    const { aedes } = test.broker;
+    const device = await test.connect(persistent('device', 2));
+    aedes.authorizePublish = (_client, _packet, done) => void test.clock.setTimer(500, () => done(null));
+    aedes.on('publish', ({ payload }, client) => client?.publish({ topic: 'reply', payload, qos: 1 }));
+    const fields = {
+      topicName: 'request',
+      qos: 0,
+      packetId: 0,
+      retain: false,
+      dup: false,
+      properties: undefined,
+    } as const;
+    device.send(Buffer.concat(numbers(20).map((text) => encodePublish({ ...fields, payload: Buffer.from(text) }, 5))));
+    for (let n = 0; n <= 20; n++) await test.advance(500);
+    expect(await drain(test, device)).toEqual(numbers(20));
+  });
+
+  it('logs a failure if it has no callback', async () => {
+    const warnings: unknown[] = [];
+    const logger = { ...nullLogger, warn: (...values: unknown[]) => void warnings.push(values.at(-1)) };
+    await using test = await start({ logger: { ...logger, child: () => logger } });
+    await test.connect({ clientId: 'device', properties: { maximumPacketSize: 100 } });
+    test.broker.aedes.clients['device']?.publish({ topic: 'direct', payload: 'x'.repeat(100), qos: 1 });
+    await test.idle();
+    expect(warnings).toContainEqual(expect.stringMatching(/^a call without a callback failed: .*Maximum Packet Size/));
+  });
 
   it('can be called from its own callback any number of times', async () => {
     await using test = await start();

@@ -3,6 +3,7 @@
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { until } from '@robustmq/stdx/internal/waits';
 import { AccessStore } from '../../src/access/access-store.js';
 import { FilterAnnouncer } from '../../src/cluster/filter-announcer.js';
 import type { Discard } from '../../src/index.js';
@@ -264,6 +265,20 @@ describe('A large session [alone: counts work]', () => {
     await test.idle();
     expect((await subscribed).reasonCodes).toEqual([...Array(1099).fill(0), 0x87]);
     expect(messagesOf(gateway)).toMatchObject([{ topicName: 'plant/1098' }]);
+  });
+
+  it('A large SUBSCRIBE or UNSUBSCRIBE takes its whole effect although its client closes at once', async () => {
+    await using test = await TestBroker.start();
+    const countAfter = async (send: (gateway: TestClient) => Promise<unknown>) => {
+      const gateway = await test.connect(GATEWAY);
+      send(gateway).catch(() => {}); // no response arrives
+      gateway.link.end();
+      await until(() => test.broker.connectionCount === 0);
+      await test.idle();
+      return test.broker.stats.subscriptions;
+    };
+    expect(await countAfter((gateway) => gateway.subscribe(topics(3000), { qos: 1 }))).toBe(3000);
+    expect(await countAfter((gateway) => gateway.unsubscribe(topics(2999)))).toBe(1);
   });
 
   it('A large UNSUBSCRIBE takes effect in parts, before the next packet, and is stored', async () => {

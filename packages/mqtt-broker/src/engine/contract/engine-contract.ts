@@ -130,6 +130,8 @@ export interface LinkToSession {
   readonly owesAcks?: boolean;
   /** Whether a large message is being transferred to peers before it is published. */
   readonly isPublishing: boolean;
+  /** Whether a large SUBSCRIBE or UNSUBSCRIBE has taken effect only in part so far. */
+  readonly hasPartsLeft?: boolean;
   /**
    * Called before the connection closes. If a large message is being transferred to peers, publishes it without waiting
    * for the transfer, and reads the packets after it. Later messages do not wait for a transfer either.
