@@ -10,6 +10,7 @@
 // The suffix `,acknowledged`, as in `latest,acknowledged`, upgrades QoS 0 messages to QoS 1 if the subscription has at
 // least QoS 1. A message is then redelivered if the client exits before processing it.
 
+import { isDeepStrictEqual } from 'node:util';
 import { EPOCH_MS_MIN, parseTime } from '@robustmq/stdx/time-parser';
 
 export type ReplayStart = ReplayPosition & {
@@ -51,6 +52,13 @@ export function resolveReplayStart(start: ReplayStart, nowMs: number): FixedPosi
 
 /** No valid time is in the future at this moment. */
 const END_OF_TIME = { nowMs: Date.UTC(9999, 11, 31, 23, 59, 59, 999), timeZone: 'UTC' } as const;
+
+/** Returns whether the start depends on when the replay starts, as `latest`, `2h` and `today` do, and a date does not. */
+export function movesWithTime(start: ReplayStart): boolean {
+  if (start.kind !== 'expression') return start.kind === 'latest';
+  const yearBefore = { ...END_OF_TIME, nowMs: END_OF_TIME.nowMs - 365 * 86_400_000 };
+  return !isDeepStrictEqual(parseTime(start.text, END_OF_TIME), parseTime(start.text, yearBefore));
+}
 
 /**
  * Returns an error message if a new subscription's start time is implausible. This is separate from parsing, because

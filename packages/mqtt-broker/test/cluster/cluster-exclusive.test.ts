@@ -89,23 +89,6 @@ it('stays with a client whose repeated subscription cannot be persisted', async 
   expect((await asks(b, 'second')).log).toEqual(['suback 1 0x97']);
 });
 
-it('is not taken back by a rollback from a client of another broker', async () => {
-  const first = await asks(a, durable('first'));
-  const transact = a.meta.transact.bind(a.meta);
-  let fail = (_error: Error) => {};
-  a.meta.transact = (...args) =>
-    JSON.stringify(args).includes('/subs/') ? new Promise((_, reject) => (fail = reject)) : transact(...args);
-  first.subscribe('job/+');
-  await cluster.pass(50);
-  expect((await asks(b, 'second')).log).toEqual(['suback 1 0x01']);
-  a.meta.transact = transact;
-  fail(new Error('failure injected by a test'));
-  await cluster.pass(50);
-  first.unsubscribe('$exclusive/job/+');
-  await cluster.pass(50);
-  expect(first.log).toEqual(['suback 1 0x01', 'suback 2 0x80', 'unsuback 3 0x11']);
-});
-
 it('is not claimed late by an older connection of its owner', async () => {
   let answer = () => {};
   a.meta.readsWaitFor = new Promise((resolve) => (answer = resolve));

@@ -349,16 +349,16 @@ describe('subscriptions', () => {
     expect(client.log).toEqual(['suback 1 0x8f']);
   });
 
-  it('of MQTT 3.1 are answered with their QoS even if rejected, because it has no failure code', async () => {
-    const client = await run.connect(durable('old', { version: 3 }));
-    client.subscribe('a/#/b', { qos: 2 });
-    await settle();
-    expect(client.log).toEqual(['suback 1 0x02']);
-    run.metaClient.answers = 'refused';
-    client.subscribe('a');
-    await settle();
-    expect([client.log.length, client.closedWith]).toEqual([1, 0x80]);
-  });
+  it.each(['a/#/b', 'unstored'])(
+    'of MQTT 3.1 to %s close the connection, because it has no failure code',
+    async (filter) => {
+      const client = await run.connect(durable('old', { version: 3 }));
+      if (filter === 'unstored') run.metaClient.answers = 'refused';
+      client.subscribe(filter, { qos: 2 });
+      await settle();
+      expect([client.log, client.closedWith]).toEqual([[], 0x80]);
+    },
+  );
 
   it('of a persistent session are stored before SUBACK, and rejected if that fails', async () => {
     const client = await run.connect(durable('c'));

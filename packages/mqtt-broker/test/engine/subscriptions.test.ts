@@ -35,19 +35,20 @@ async function publish(payload: string, fields = {}): Promise<void> {
 }
 
 describe('Subscriptions of one client', () => {
-  it('to a filter with and without $exclusive/ are the same subscription: the newer replaces the older', async () => {
+  it.each([
+    ['t', '$exclusive/t', ReasonCode.grantedQoS0],
+    ['$exclusive/t', 't', ReasonCode.quotaExceeded],
+  ])('to %s are not replaced by %s, which is refused', async (first, second, ofRival) => {
     await start();
-    const [client, other] = [await broker.connect(), await broker.connect()];
-    await client.subscribe('t', { qos: 1, ...identified(1) });
-    await client.subscribe('$exclusive/t', { qos: 0, ...identified(2) });
+    const [client, rival] = [await broker.connect(), await broker.connect()];
+    await client.subscribe(first, { qos: 1, ...identified(1) });
+    const { reasonCodes, properties } = await client.subscribe(second, identified(2));
+    expect(reasonCodes).toEqual([ReasonCode.implementationSpecificError]);
+    expect(properties?.reasonString).toContain(`unsubscribe from ${first} first`);
+    expect((await client.unsubscribe(second)).reasonCodes).toEqual([ReasonCode.noSubscriptionExisted]);
     await publish('a');
-    expect(messages(client)).toEqual([['a', 0, [2]]]);
-    expect((await other.subscribe('$exclusive/t')).reasonCodes).toEqual([ReasonCode.quotaExceeded]);
-    expect((await client.unsubscribe('t')).reasonCodes).toEqual([ReasonCode.noSubscriptionExisted]);
-    await client.subscribe('t', { qos: 1 });
-    expect((await other.subscribe('$exclusive/t')).reasonCodes).toEqual([ReasonCode.grantedQoS0]);
-    await publish('b');
-    expect(messages(client)).toEqual([['b', 1, undefined]]);
+    expect(messages(client)).toEqual([['a', 1, [1]]]);
+    expect((await rival.subscribe('$exclusive/t')).reasonCodes).toEqual([ofRival]);
   });
 
   it('carry the same identifier as often as they match, live and from the log', async () => {
@@ -85,9 +86,9 @@ describe('Subscriptions of one client', () => {
     const client = await broker.connect(DURABLE);
     meta.transact = () => Promise.reject(new Error('failure injected by a test'));
     await client.subscribe('t');
-    await client.unsubscribe('t');
+    await expect(client.unsubscribe('t')).rejects.toThrow();
     const fields = { clientId: 'x', error: 'failure injected by a test' };
-    expect(error.mock.calls).toEqual([
+    expect(error.mock.calls.slice(0, 2)).toEqual([
       [fields, 'a subscription was not stored'],
       [fields, 'the end of a subscription was not stored'],
     ]);
@@ -104,10 +105,10 @@ describe('Subscriptions of one client', () => {
       const { transact } = meta;
       meta.transact = () => Promise.reject(new Error('failure injected by a test'));
       const answer = client.unsubscribe('t');
-      if (version === 5) expect((await answer).reasonCodes).toEqual([ReasonCode.unspecifiedError]);
-      else await expect(answer).rejects.toThrow('the connection was closed'); // its UNSUBACK has no codes
+      // A refusal would be untrue, because the subscription has ended in memory.
+      await expect(answer).rejects.toThrow(version === 5 ? 'disconnect' : 'the connection was closed');
       meta.transact = transact;
-      if (version !== 5) client = await broker.connect(stays);
+      client = await broker.connect(stays);
       await client.unsubscribe('t');
       await broker.kill();
       expect(broker.broker.stats).toMatchObject({ sessions: 1, subscriptions: 0 });
@@ -186,22 +187,6 @@ describe('Subscriptions of one client', () => {
     meta.transact = transact;
     await publish('a');
     expect(messages(client)).toEqual([['a', 1, [1]]]);
-  });
-
-  it('do not reclaim a filter that another client now holds exclusively', async () => {
-    const meta = createMemoryMeta();
-    await start({ meta });
-    const [client, other] = [await broker.connect(DURABLE), await broker.connect()];
-    await client.subscribe('$exclusive/t', { qos: 1 });
-    const fail = holdNextWrite(meta);
-    const changed = client.subscribe('t', { qos: 1 });
-    await broker.idle();
-    expect((await other.subscribe('$exclusive/t')).reasonCodes).toEqual([ReasonCode.grantedQoS0]);
-    fail();
-    expect((await changed).reasonCodes).toEqual([ReasonCode.unspecifiedError]);
-    await publish('a');
-    expect([messages(client), messages(other)]).toEqual([[], [['a', 0, undefined]]]);
-    expect((await client.subscribe('$exclusive/t')).reasonCodes).toEqual([ReasonCode.quotaExceeded]);
   });
 
   it('end with the session, even if a change to them fails afterwards', async () => {

@@ -252,6 +252,33 @@ describe('A replay', () => {
     expect(broker.broker.stats.replays).toBe(0);
   });
 
+  it.each([
+    ['latest', ['2', '3']],
+    ['1m', ['2', '3']],
+    ['earliest', ['1', '2', '3']],
+    ['2001-09-09', ['1', '2', '3']],
+  ])('from %s skips no queued message if its client subscribes again [MQTT-3.8.4-4]', async (from, expected) => {
+    await using broker = await start();
+    const login = {
+      clientId: 'reader',
+      cleanStart: false,
+      properties: { sessionExpiryInterval: 3600, receiveMaximum: 1 },
+    };
+    const reader = await broker.connect(login);
+    const filter = `$replay/${from}/sensors/#`;
+    await reader.subscribe(filter, { qos: 1 });
+    for (const payload of ['1', '2', '3']) await say(broker, 'sensors/1', payload);
+    const first = await reader.receive('publish');
+    await broker.advance('2m');
+    await reader.subscribe(filter, { qos: 1 });
+    reader.puback(first.packetId);
+    for (const payload of expected) {
+      const next = await reader.receive('publish');
+      expect(String(next.payload)).toBe(payload);
+      reader.puback(next.packetId);
+    }
+  });
+
   it('goes no further back than its retention [alone: hours pass]', async () => {
     await using broker = await start();
     await say(broker, 'sensors/1', 'gone');

@@ -123,8 +123,8 @@ describe('A replay', () => {
   const engine = { streams: ['jobs jobs/#'] };
 
   it.each([
-    ['latest', 0, ['c 7 unsubscribed']],
-    ['3s', 0, ['c 4 unsubscribed']],
+    ['latest', 0, []],
+    ['3s', 0, []],
     ['offset-1000', 0, ['c 7 unsubscribed']],
     ['earliest', 0, []],
     ['3s', 1, []],
@@ -149,12 +149,12 @@ describe('A replay', () => {
 
   it('keeps its backlog if its restart cannot be stored [alone: mocks the stores]', async () => {
     await start({ engine });
-    const client = await online('c', '$replay/latest/jobs/#', { properties: { receiveMaximum: 1 } });
+    const client = await online('c', '$replay/offset-1000/jobs/#', { properties: { receiveMaximum: 1 } });
     await publish(5, ['jobs/1']);
     await client.receive('publish');
     await pass(2);
     jest.spyOn(test.storage, 'commitOffsets').mockRejectedValueOnce(new StorageError('UNAVAILABLE', 'down'));
-    await client.subscribe('$replay/latest/jobs/#', { qos: 1 });
+    await client.subscribe('$replay/offset-1000/jobs/#', { qos: 1 });
     expect([await respond(await resume('c')), await recorded()]).toEqual([5, []]);
   });
 

@@ -23,6 +23,7 @@ import type { LimitViolationReporter } from '../../limits/limit-violation-report
 import { SESSION_OPTIONS } from '../../limits/option-tables.js';
 import type { SubscriptionRequest } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
+import { movesWithTime } from '../../protocol/replay-position-parser.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../../protocol/topic-filter.js';
 import type { RetainedReader } from '../../publishing/retained/delivery/retained-reader.js';
 import type { SequencerRegistry } from '../../publishing/retained/delivery/sequencer-registry.js';
@@ -36,7 +37,6 @@ import type { GroupCoordinator } from '../../share-groups/coordinator/group-coor
 import { highestOffsets } from '../../storage/log/compact-offsets.js';
 import type { DiscardCause } from '../../storage/losses/discard.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
-import { subscriptionInEitherForm } from './exclusive-prefix.js';
 import { inheritGrants, isInherited } from './inherited-grants.js';
 import type { PendingStarts, StartOutcome } from './pending-starts.js';
 import { SUBACK_MS_MAX, withSubackTimeout } from './suback-timeout.js';
@@ -135,7 +135,9 @@ export class ActiveSubscriptions {
       this.#deps.pendingStarts.add(session, target.filter, (outcome) =>
         this.#endPending(session, subscription, outcome),
       );
-    const replay = record.retainHandling === 0 || before === undefined ? 'restart' : 'resume';
+    // A start that moves with time would skip queued messages. [MQTT-3.8.4-4]
+    const mayRestart = record.retainHandling === 0 && !(target.kind === 'replay' && movesWithTime(target.start));
+    const replay = before === undefined || mayRestart ? 'restart' : 'resume';
     return this.#install(session, subscription, replay);
   }
 
@@ -143,9 +145,8 @@ export class ActiveSubscriptions {
   #install(session: Session, { target, record }: ActiveSubscription, replay: 'restart' | 'resume'): Promise<void> {
     assert(session.phase !== 'ended', 'an ended session must not subscribe');
     const { index, pendingStarts, replays, announcer, changedSubscriptions, groupCoordinator } = this.#deps;
-    const before = subscriptionInEitherForm(session, record.topicFilter, target);
+    const before = session.subscriptionTo(record.topicFilter);
     const kindBefore = before && this.#kindOf(session, before);
-    if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
     session.hold({ record, target });
     if (record.requestedFilter !== undefined) this.#hasReplacedFilters = true;
     if (before === undefined && session.subscriptionCount > OWN_SUBSCRIPTIONS) this.#beyondOwn++;
@@ -172,16 +173,6 @@ export class ActiveSubscriptions {
     return groupCoordinator.register(target, entry, replay === 'resume' ? 'known' : 'new').then(() => announced);
   }
 
-  /**
-   * Removes the older subscription to this filter, with or without `$exclusive/`, because the newer one replaces it.
-   * [MQTT-3.8.4-3] Messages from peers continue as for an ordinary resubscribe.
-   */
-  #dropOtherForm(session: Session, { record, target }: ActiveSubscription): void {
-    session.drop(record.topicFilter);
-    this.#dropExclusive(session, target);
-    this.#deps.retainedReader.stop(session, target.filter);
-  }
-
   /** Returns how messages from peers reach the subscription. */
   #kindOf(session: Session, { target, record: { qos } }: ActiveSubscription): FilterKind {
     if (target.kind === 'shared') return 'shared';
@@ -192,7 +183,7 @@ export class ActiveSubscriptions {
   /** Activates a pending subscription at the log ends, or withdraws it and closes the connection if they are unknown. */
   #endPending(session: Session, { target, record }: ActiveSubscription, outcome: StartOutcome): void {
     const { pendingStarts, sinceFor, index } = this.#deps;
-    const current = subscriptionInEitherForm(session, record.topicFilter, target)?.record;
+    const current = session.subscriptionTo(record.topicFilter)?.record;
     assert(current !== undefined, 'a pending subscription must be held');
     if (outcome === 'timedOut') {
       this.#withdraw(session, current.topicFilter);
@@ -208,29 +199,33 @@ export class ActiveSubscriptions {
 
   /**
    * Undoes add() for a subscription that could not be stored: puts back the one that it replaced, or else withdraws it.
-   * Does nothing if it has since been removed or replaced.
+   * Does nothing if it has since been removed or replaced. `wasSaved`: the session was stored as it was before add().
    */
-  async rollBack(session: Session, { record: added, before: replaced }: NewSubscription): Promise<void> {
+  async rollBack(
+    session: Session,
+    { record: added, before: replaced }: NewSubscription,
+    { wasSaved }: { readonly wasSaved: boolean },
+  ): Promise<void> {
     let before = replaced;
     while (before !== undefined && this.#notStored.has(before.record)) before = this.#notStored.get(before.record);
     this.#notStored.set(added, before);
     if (session.subscriptions.get(added.topicFilter)?.record !== added) return;
 
     const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
-    const isLost = before?.target.kind === 'exclusive' && this.isHeldByAnother(before.target.filter, session);
-    if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
     const hasInherited = added.earlier?.some(isInherited) && session.phase !== 'ended';
-    if (before === undefined || isLost || session.phase === 'ended') {
+    if (before === undefined || session.phase === 'ended') {
       if (hasInherited) this.#beforeEnd(session, [added.topicFilter], 'unsubscribed');
       this.#withdraw(session, added.topicFilter);
       return;
     }
 
-    const { record, target } = before;
+    const { record } = before;
+    // A full disk accepts only deletions, so a needless write would fail the client's next UNSUBSCRIBE.
+    const isStillStored = wasSaved && !hasInherited && session.isUnwritten(added);
     if (hasInherited) session.amend(record, { earlier: added.earlier });
     try {
       const confirmed = this.#install(session, before, 'resume');
-      if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
+      if (isStillStored) session.markSaved(record);
       await withSubackTimeout(this.#deps.clock, [confirmed]);
       const held = session.subscriptions.get(record.topicFilter);
       // The rolled-back subscription may have stopped the sending of retained messages, so restart it.

@@ -1,4 +1,4 @@
-// A filter with and without `$exclusive/` counts as one subscription. The newer form replaces the older.
+// A session has a filter either with or without `$exclusive/`, because the index has one entry per session and filter.
 
 import type { SubscriptionTarget } from '../../protocol/topic-filter.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
@@ -12,17 +12,8 @@ export const isExclusive = (topicFilter: string): boolean => topicFilter.startsW
 export const hasExclusive = (stored: StoredSession | undefined, filter: string): boolean =>
   stored?.subscriptions.some(({ topicFilter }) => topicFilter === EXCLUSIVE + filter) === true;
 
-/** Returns the session's subscription to this filter, with or without `$exclusive/`. */
-export function subscriptionInEitherForm(
-  session: Session,
-  topicFilter: string,
-  target: SubscriptionTarget,
-): ActiveSubscription | undefined {
-  return session.subscriptionTo(topicFilter) ?? session.subscriptionTo(otherForm(target) ?? '');
-}
-
-/** Returns the filter with `$exclusive/` toggled, or undefined for shared subscriptions and replays. */
-function otherForm(target: SubscriptionTarget): string | undefined {
-  if (target.kind === 'plain') return EXCLUSIVE + target.filter;
-  return target.kind === 'exclusive' ? target.filter : undefined;
+/** Returns the session's subscription to this filter with `$exclusive/` toggled, if it has one. */
+export function otherFormOf(session: Session, { kind, filter }: SubscriptionTarget): ActiveSubscription | undefined {
+  if (kind === 'plain') return session.subscriptionTo(EXCLUSIVE + filter);
+  return kind === 'exclusive' ? session.subscriptionTo(filter) : undefined;
 }

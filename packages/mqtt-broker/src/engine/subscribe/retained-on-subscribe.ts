@@ -17,7 +17,6 @@ import type { SequencerRegistry } from '../../publishing/retained/delivery/seque
 import type { RetainedStore } from '../../publishing/retained/store/retained-store.js';
 import type { ActiveSubscription, Session } from '../../sessions/state/session.js';
 import type { SubscriptionRecord } from '../../sessions/state/subscription-record.js';
-import { subscriptionInEitherForm } from './exclusive-prefix.js';
 import type { PendingStarts } from './pending-starts.js';
 
 export interface RetainedOnSubscribeDeps {
@@ -119,7 +118,7 @@ export class RetainedOnSubscribe {
   #dueOf(session: Session, { record, target }: ActiveSubscription): ActiveSubscription | undefined {
     const { retained } = this.#deps;
     this.#resolving.delete(record);
-    const held = subscriptionInEitherForm(session, record.topicFilter, target);
+    const held = session.subscriptionTo(record.topicFilter);
     if (held?.record.number !== record.number) return undefined; // unsubscribed meanwhile
     const isPending = held.record.isRetainedOwed;
     // Most subscriptions match no retained message, and a read costs an event-loop iteration.

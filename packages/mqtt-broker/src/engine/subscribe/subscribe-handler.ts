@@ -8,13 +8,14 @@
 //      filters, and share groups and replays store their cursors. The step also waits for the pending subscriptions.
 //   3. Roll back, if step 2 has failed or timed out. The session gets its previous subscriptions back.
 //   4. Acknowledge. SUBACK has a failure code for each filter that was refused or rolled back. The connection is closed
-//      instead if a pending subscription has timed out, or after a rollback in MQTT 3.1, which has no failure code.
+//      instead if a pending subscription has timed out, or in MQTT 3.1, which has no failure code, for anything but a denial.
 //   5. Deliver what must follow SUBACK: replays, the backlog of share groups, and the retained messages, which reflect
 //      everything published before the subscription became active.
 //
 // A large packet takes steps 1 to 3 in parts, each of which is stored or rolled back by itself, and gets one SUBACK.
 //
-// An UNSUBSCRIBE removes the subscriptions, stores that, and then sends UNSUBACK. It is not rolled back.
+// An UNSUBSCRIBE removes the subscriptions, stores that, and then sends UNSUBACK. It discards their queues, so it cannot be
+// rolled back, and is never refused. If it is not stored, the connection is closed, and the client must repeat it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -145,6 +146,7 @@ export class SubscribeHandler {
     // 1. Add.
     this.#deps.onGranting(link.port);
     const hasQueue = session.lifetime === 'durable' && session.subscriptionCount > 0;
+    const wasSaved = hasQueue && session.areSubscriptionsSaved;
     const { codes, reasonString, granted, confirmations } = this.#add(session, packet, refusals);
     const started = pendingStarts.started(session); // undefined if no subscription is pending
     // The barrier for retained messages follows the new filters on each peer connection, so it need not wait for step 2.
@@ -160,7 +162,7 @@ export class SubscribeHandler {
     }
 
     // 3. Roll back.
-    for (const grant of [...granted].reverse()) await subscriptions.rollBack(session, grant);
+    for (const grant of [...granted].reverse()) await subscriptions.rollBack(session, grant, { wasSaved });
     if (isTimedOut) this.#storeInBackground(session); // step 2 may have stored what is now rolled back
     void retainedOnSubscribe.send(session, [], reservation); // ends the reservation
     const failures = codes.map((code) => (isFailure(code) ? code : ReasonCode.unspecifiedError));
@@ -226,13 +228,19 @@ export class SubscribeHandler {
   #acknowledge(link: LinkToClient, packet: SubscribePacket, parts: readonly AppliedPart[]): void {
     const { session, port, profile } = link;
     const reasonCodes = parts.flatMap(({ codes }) => codes);
+    const reasonString = parts.find((part) => part.reasonString !== undefined)?.reasonString;
     if (packet.packetId === NO_PACKET) {
       if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
     } else if (port.version === 3) {
-      if (parts.every(({ outcome }) => outcome === 'stored')) sendMqtt31Suback(link, packet, reasonCodes);
-      else port.disconnect(ReasonCode.unspecifiedError, 'broker'); // MQTT 3.1 has no failure code
+      const failure = reasonCodes.find((code) => isFailure(code) && code !== ReasonCode.notAuthorized);
+      if (failure === undefined) sendMqtt31Suback(link, packet, reasonCodes);
+      else
+        port.disconnect(
+          ReasonCode.unspecifiedError,
+          'broker',
+          `MQTT 3.1 cannot report a failed SUBSCRIBE: ${reasonString ?? 'it was not stored'}`,
+        );
     } else {
-      const reasonString = parts.find((part) => part.reasonString !== undefined)?.reasonString;
       const properties =
         reasonString === undefined ? this.#deps.remoteWorkers.subackProperties(port) : { reasonString };
       const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, profile);
@@ -327,14 +335,12 @@ export class SubscribeHandler {
         : await this.#inParts(link, topicFilters, slicing, removeAndStore);
     if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
 
-    const isStored = outcomes.every((outcome) => outcome === true);
-    if (!isStored && link.port.version !== 5) {
-      link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // no failure code in MQTT 3
+    if (outcomes.some((isStored) => isStored !== true)) {
+      link.port.disconnect(ReasonCode.unspecifiedError, 'broker', 'an UNSUBSCRIBE could not be stored');
       return;
     }
-    const codes = isStored ? reasonCodes : topicFilters.map(() => ReasonCode.unspecifiedError);
-    if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
-    link.port.observer?.onUnsubscribed(topicFilters.slice(0, reasonCodes.length));
+    if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, reasonCodes);
+    link.port.observer?.onUnsubscribed(topicFilters);
   }
 
   /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
@@ -395,7 +401,7 @@ function besideOwn(request: SubscriptionRequest, { subscriptions }: Session): Id
   };
 }
 
-/** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a rejected filter (§3.8). */
+/** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a denied filter (§3.8). */
 function sendMqtt31Suback(
   { port, profile }: LinkToClient,
   { packetId, subscriptions }: SubscribePacket,

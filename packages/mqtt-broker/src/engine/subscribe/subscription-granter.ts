@@ -1,6 +1,7 @@
 // Decides whether one filter of a SUBSCRIBE is granted, and with which record. Changes no subscription.
 
 import { at } from '@robustmq/stdx/at';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { clientKind } from '../../access/client-kinds.js';
 import type { ChangedSubscriptions } from '../../cluster/changed-subscriptions.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
@@ -18,7 +19,7 @@ import type { DeclaredQueues } from '../../share-groups/queues/declared-queues.j
 import type { RemoteWorkers } from '../../share-groups/queues/remote-workers.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 import { type ActiveSubscriptions, type NewSubscription, parseFilter } from './active-subscriptions.js';
-import { subscriptionInEitherForm } from './exclusive-prefix.js';
+import { otherFormOf } from './exclusive-prefix.js';
 import { isInherited } from './inherited-grants.js';
 
 /** Limit on the downgrades remembered per subscription. */
@@ -78,7 +79,7 @@ export class SubscriptionGranter {
         this.#deps.limitReporter.report('topic', { clientId: session.clientId, why: target.why });
       return target;
     }
-    const before = subscriptionInEitherForm(session, topicFilter, target);
+    const before = session.subscriptionTo(topicFilter);
     const refusal = this.#refusalOf(session, target, before) ?? this.#deps.remoteWorkers.admit(session, target);
     if (refusal !== undefined) return refusal;
     const qos =
@@ -95,6 +96,12 @@ export class SubscriptionGranter {
     if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
     if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
+    const otherForm = otherFormOf(session, target)?.record.topicFilter;
+    if (otherForm !== undefined)
+      return {
+        reasonCode: ReasonCode.implementationSpecificError,
+        why: `unsubscribe from ${shortText(otherForm)} first`,
+      };
     if (before === undefined && this.#deps.subscriptions.isFull(session)) return refused(ReasonCode.quotaExceeded);
     const { clientId, lifetime, subscriptionCount, link } = session;
     const isNew = before === undefined && subscriptionCount >= (link?.replacedSubscriptions ?? 0);

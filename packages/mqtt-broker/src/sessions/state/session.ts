@@ -413,6 +413,20 @@ export class Session implements Consumer {
     return this.#unsaved !== undefined;
   }
 
+  /** Whether all subscriptions are stored as they are. Ended ones may remain to be deleted. */
+  get areSubscriptionsSaved(): boolean {
+    return this.writer.isCertain && ![...(this.#unsaved?.values() ?? [])].some((record) => record !== undefined);
+  }
+
+  /** Whether no write has stored this change, or still may. */
+  isUnwritten(record: SubscriptionRecord): boolean {
+    return this.writer.isCertain && this.#unsaved?.get(record.number) === record;
+  }
+
+  markSaved({ number }: SubscriptionRecord): void {
+    if (this.#unsaved?.delete(number) && this.#unsaved.size === 0) this.#unsaved = undefined;
+  }
+
   /** Returns the subscription changes since the last call. The caller must write them. */
   takeUnsaved(): SubscriptionChanges {
     const unsaved = this.#unsaved ?? NOTHING_UNSAVED;
