@@ -562,7 +562,8 @@ export class ReplaySubscriptions {
   /** Returns whether the bridge must receive older messages before this replay continues. */
   #isDeferred({ session, record, shard, until }: ReplayCursor): boolean {
     if (record.shard === undefined) return false;
-    if (until === undefined) return session.durable?.isDeferred === true || session.hasEarlierBacklog;
+    if (until === undefined)
+      return session.durable?.isDeferred === true || session.hasEarlierBacklog || hasOlderUnsent(session, record);
     // A newer stream has a higher shard number.
     return this.#unfinishedBoundedReplays(session).some(
       (other) => (other.shard - shard || (other.until ?? 0) - until) < 0,
@@ -741,6 +742,10 @@ export class ReplaySubscriptions {
     return withOffset;
   }
 }
+
+/** Whether plain subscriptions that leave topics to replays have yet to send messages from before this replay began. */
+const hasOlderUnsent = ({ replaySpans, durable }: Session, { since }: SubscriptionRecord): boolean =>
+  replaySpans !== undefined && durable?.hasUnreadBelow(since) === true;
 
 /** A replay must not skip what an earlier one has sent. Resolves with whether a recovery will know that. */
 function forgetReplayed({ replayed, durable }: Session): Promise<boolean> | undefined {

@@ -921,6 +921,10 @@ export class PersistentSessionDelivery
     return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
   }
 
+  hasUnreadBelow(offsets: ReadonlyMap<number, number>): boolean {
+    return this.#unreadOffsets.isOffline || this.#unreadOffsets.hasUnreadBelow(offsets);
+  }
+
   /** Filters the given positions. A position is kept if the client still has unacknowledged messages below it. */
   waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
     const cursors = this.cursors();

@@ -9,6 +9,7 @@
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
+// `spans` is present for a bridge whose filters overlap streams (replay-spans.ts). Release 0.14 drops it.
 // `packet` is the outbound packet id with which a restored session continues. Release 0.8 drops it.
 // `requested` is the expiry that CONNECT asked for, if `expiry` is the server's maximum.
 // A will has `allowed` if an aedes program has judged it at CONNECT, and `original` if the program has changed it.
@@ -21,6 +22,7 @@ import { MqttError } from '../../protocol/errors.js';
 import type { Properties, QoS, Will, WillReview } from '../../protocol/packets.js';
 import { decodeImportedQueue, type ImportedQueue } from './imported-queue.js';
 import { list, object, text, wholeNumber } from './json-field-validators.js';
+import { decodeReplaySpans, type ReplaySpan } from './replay-spans.js';
 import { decodeSince, decodeSubscriptionFields, type SubscriptionRecord } from './subscription-record.js';
 
 export interface WillRecord {
@@ -105,6 +107,7 @@ export interface SessionRecord {
   /** Messages queued by another broker, until the client has received them. */
   readonly imported?: ImportedQueue | undefined;
   readonly rewind?: RewindRecord | undefined;
+  readonly replaySpans?: readonly ReplaySpan[] | undefined;
   /** Where the packet ids continue if the session is restored without saved state (sessions/delivery/packet-id-allocator.ts). */
   readonly nextPacketId?: number | undefined;
 }
@@ -135,6 +138,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
       late: lateWills?.map(encodeWill),
       imported,
       rewind: rewind && { atMs: rewind.atMs, pending: rewind.pending && Object.fromEntries(rewind.pending) },
+      spans: record.replaySpans,
       packet: record.nextPacketId,
       at: holder?.broker,
       since: holder?.since,
@@ -189,6 +193,7 @@ interface WrittenSession {
   untold?: unknown;
   imported?: unknown;
   rewind?: unknown;
+  spans?: unknown;
   packet?: unknown;
 }
 
@@ -228,6 +233,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
       rewind: written.rewind === undefined ? undefined : decodeRewind(written.rewind),
       nextPacketId: wholeNumber(written.packet ?? 0, 'packet', 0xffff) || undefined,
       ...decodeLoginField(written.login),
+      ...(written.spans !== undefined && { replaySpans: decodeReplaySpans(written.spans) }),
     };
     return { record, subscriptions };
   } catch (cause) {

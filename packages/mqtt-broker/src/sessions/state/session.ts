@@ -31,6 +31,7 @@ import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { type ImportedQueue, rangeAt } from './imported-queue.js';
 import { IncomingPackets } from './incoming-packets.js';
+import { isInSpan, type ReplaySpan } from './replay-spans.js';
 import type { RewindRecord, SessionHolder, SessionRecord, WillRecord } from './session-record.js';
 import type { SessionRecordWriter } from './session-record-writer.js';
 import type { SubscriptionChanges } from './session-store.js';
@@ -161,6 +162,8 @@ export class Session implements Consumer {
   username: string | undefined;
   /** Only a session that has login permissions gets the property. */
   declare private login: string | undefined;
+  /** Only a bridge that has needed them gets the property. */
+  declare private spans: readonly ReplaySpan[] | undefined;
   /** The session's first epoch. `epoch` is the latest, and increases with every connection. */
   born = 0;
   /** The log end offsets of the message shards when the session was created. */
@@ -515,6 +518,15 @@ export class Session implements Consumer {
     if (text !== this.login) this.login = text;
   }
 
+  /** The messages that the plain subscriptions leave to replays. */
+  get replaySpans(): readonly ReplaySpan[] | undefined {
+    return this.spans;
+  }
+
+  set replaySpans(spans: readonly ReplaySpan[] | undefined) {
+    if (spans !== this.spans) this.spans = spans;
+  }
+
   record(): Required<SessionRecord> {
     this.#dropConsumedImport();
     const { imported, rewind } = this;
@@ -537,6 +549,7 @@ export class Session implements Consumer {
       isUntold,
       imported,
       rewind,
+      replaySpans: this.spans,
       nextPacketId: this.nextPacketId,
     };
   }
@@ -563,6 +576,7 @@ export class Session implements Consumer {
       isUntold,
       imported,
       rewind,
+      replaySpans: record.replaySpans,
       nextPacketId: record.nextPacketId,
     });
   }
@@ -584,7 +598,7 @@ export class Session implements Consumer {
 
   /** Returns whether a subscription may have started or changed after this position. grantFor() decides exactly. */
   mayStartAfter({ shard, offset }: StoredAt): boolean {
-    return (this.#lastSince?.get(shard) ?? 0) > offset;
+    return (this.#lastSince?.get(shard) ?? 0) > offset || this.spans !== undefined;
   }
 
   /** Changes a subscription's offsets or mark. The record keeps its identity, by which its SUBSCRIBE knows it. */
@@ -681,8 +695,10 @@ export class Session implements Consumer {
 export function grantedQoS(
   { session, qos, noLocal, since, earlier }: Subscription<Session>,
   { topicName, publisherId }: OutgoingMessage,
-  { shard, offset }: StoredAt,
+  at: StoredAt,
 ): QoS | undefined {
+  const { shard, offset } = at;
+  if (session.replaySpans !== undefined && isInSpan(session.replaySpans, topicName, at)) return undefined;
   const isOwn = publisherId === session.clientId;
   if (isOwn && noLocal) return undefined; // [MQTT-3.8.3-3]
   for (const grant of earlier ?? []) {

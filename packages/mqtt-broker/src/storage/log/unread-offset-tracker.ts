@@ -148,6 +148,13 @@ export class UnreadOffsetTracker {
     return this.#unread !== undefined;
   }
 
+  /** Valid only for an online reader. */
+  hasUnreadBelow(offsets: ReadonlyMap<number, number>): boolean {
+    for (const shard of this.#unread?.keys() ?? [])
+      if (this.#firstIn(shard).offset < (offsets.get(shard) ?? 0)) return true;
+    return false;
+  }
+
   /** Yields the unread ranges that are not in the offline index. They are below `offlineSince`. */
   *unindexedRanges(): Generator<UnreadRange> {
     this.#continueReading();
