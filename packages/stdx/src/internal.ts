@@ -47,6 +47,7 @@ export * from './pem-validity.js';
 export * from './pending-calls.js';
 export * from './pending-input.js';
 export * from './periodic-task.js';
+export * from './postgres-commit.js';
 export * from './private-files.js';
 export * from './prng.js';
 export * from './process-memory.js';

@@ -1,6 +1,11 @@
 // The PostgreSQL connection pool, with transactions and error mapping.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import {
+  commitTransaction,
+  DURABLE_COMMIT_SETTINGS,
+  UNCONFIRMED_COMMIT,
+} from '@robustmq/stdx/internal/postgres-commit';
 import type { Logger } from '@robustmq/stdx/logger';
 import { readTlsFiles } from '@robustmq/stdx/tls-files';
 import type { Pool, PoolClient } from 'pg';
@@ -47,9 +52,8 @@ export class PostgresConnectionPool {
     //   - READ COMMITTED lets a transaction see what was committed while it waited for a row lock.
     //   - lock_timeout makes the server stop waiting for a lock before the client's query_timeout expires. Without it,
     //     the server would keep waiting after the client has given up.
-    //   - client_min_messages makes the server send warnings, because commit() checks for them.
-    this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = "${schema}"; SET LOCAL synchronous_commit = on;
-      SET LOCAL client_min_messages = warning; SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
+    this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = "${schema}"; ${DURABLE_COMMIT_SETTINGS};
+      SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
       SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX}`;
   }
 
@@ -97,7 +101,8 @@ export class PostgresConnectionPool {
           await client.query('ROLLBACK').catch(() => this.#trusted.delete(client)); // closing it rolls back
         throw failure;
       }
-      await commit(client);
+      if ((await commitTransaction(client)) === 'unconfirmed')
+        throw new StorageError('UNKNOWN_OUTCOME', `postgres: ${UNCONFIRMED_COMMIT}`);
       return result;
     });
   }
@@ -162,28 +167,6 @@ export class PostgresConnectionPool {
   #replaceConnections(): void {
     this.#trusted = new WeakSet();
   }
-}
-
-/**
- * If the wait for a synchronous standby is cancelled, PostgreSQL reports success with a warning. The transaction may
- * then exist only on the primary. The warning is recognised by its source, because its text depends on `lc_messages`.
- */
-async function commit(client: PoolClient): Promise<void> {
-  let isUnconfirmed = false;
-  const onNotice = ({ routine }: { readonly routine?: string | undefined }) => {
-    isUnconfirmed ||= routine === 'SyncRepWaitForLSN';
-  };
-  client.on('notice', onNotice);
-  try {
-    await client.query('COMMIT');
-  } finally {
-    client.off('notice', onNotice);
-  }
-  if (isUnconfirmed)
-    throw new StorageError(
-      'UNKNOWN_OUTCOME',
-      'postgres: the wait for a synchronous standby was cancelled, so the standby may not have the commit',
-    );
 }
 
 /**
