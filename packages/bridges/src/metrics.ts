@@ -33,6 +33,11 @@ export function registerBridgeMetrics(
     ({ stats }) => stats.repeated,
   );
   counter(
+    'bridge_duplicates_total',
+    'Messages that PostgreSQL already had under their id, and that were skipped.',
+    ({ stats }) => stats.duplicates,
+  );
+  counter(
     'bridge_received_total',
     'Messages received from the remote broker and accepted locally.',
     ({ stats }) => stats.received,

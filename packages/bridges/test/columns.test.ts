@@ -22,9 +22,17 @@ it.each([
   ],
   ['json.p', '{"p": [123456789.123456789, -1e400]}', '[123456789.123456789,-1e400]'],
   ['json.p', '{"p": 12345678901234567890}', '12345678901234567890'],
+  ['json.p', '\ufeff{"p": 1}\0\0', '1'],
+  ['json', '\ufeff[2]\0', '[2]'],
+  ['payload', '21.5\0', '"21.5"'],
+  ['id', '', '"history-7"'],
   ['json.p.length', '{"p": 12345678901234567890}', 'null'],
 ])('%s of %s is %s', (path, payload, value) => {
   expect(valueIn(payload, path)).toBe(value);
+});
+
+it('a NUL byte within the text is named', () => {
+  expect(() => valueIn('21.5\0left over', 'payload')).toThrow('NUL byte');
 });
 
 it('a payload that is nested too deeply is rejected', () => {

@@ -39,6 +39,16 @@ it.each([19, AFTER_APPEND, 3, 6, 29, 59])('error %d defers only its partition, w
   expect(Object.fromEntries(kafka.logs)).toEqual({ 'well 0': ['x', 'y'], 'ill 0': ['a', 'b', 'c'] });
 });
 
+it('a deferred record that is forgotten is not sent with the others of its batch', async () => {
+  kafka.errors.set('ill', 19);
+  const [a, b, c] = [to('ill', 'a'), to('ill', 'b'), to('ill', 'c')];
+  await attempt(sink, [a, b, c]);
+  sink.forget([b]);
+  kafka.errors.clear();
+  expect(await attempt(sink, [a, c])).toEqual(NOTHING);
+  expect(Object.fromEntries(kafka.logs)).toEqual({ 'ill 0': ['a', 'c'] });
+});
+
 it.each([17, 29])('error %d rejects the messages of a topic that was derived from a wildcard', async (code) => {
   kafka.errors.set('device', code);
   expect(await attempt(sink, [to('device', 'a'), to('well', 'x')])).toEqual({

@@ -12,10 +12,11 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { Client } from 'pg';
 import { hasPostgres, PostgresServer } from '../../storage-adapter/test/postgres-server.js';
 import { SilentWay, skipAloud, until } from '../../storage-adapter/test/servers.js';
-import { BridgeError, prepareQueues, type Reason } from '../src/index.js';
+import { BridgeError, prepareQueues, type Reason, type SinkMessage } from '../src/index.js';
 import { connectionOptions } from '../src/postgres/connection-options.js';
 import { RowInserter } from '../src/postgres/insert-rows.js';
 import { PostgresSink } from '../src/postgres/postgres-sink.js';
+import { TargetTable } from '../src/postgres/target-table.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 import { TwoBrokers } from './two-brokers.js';
 
@@ -137,17 +138,69 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect((await write(sink, [sinkMessage('[20231126]')])).size).toBe(0);
   });
 
-  it('writes the rows of other topics exactly once after many invalid messages', async () => {
-    await using two = await TwoBrokers.start({ edge: { engine: { streams: ['all sensors/#'] } } });
-    const bridge = await two.startBridge({ url: [server.url], out: ['sensors/#'], table: 'readings', columns });
-    const publish = async (topicName: string, payload: string, isDone: () => boolean) => {
-      for (let n = 0; n < 30; n++) await two.edge.broker.publish({ topicName, payload, qos: 1 });
-      await until(() => two.advance(10).then(isDone));
+  const startBridge = async (two: TwoBrokers, more = {}) => {
+    const bridge = await two.startBridge({
+      url: [server.url],
+      out: ['sensors/#'],
+      table: 'readings',
+      columns,
+      ...more,
+    });
+    const passUntil = (isDone: () => boolean) => until(() => two.advance(10).then(isDone));
+    await passUntil(() => bridge.state.kind === 'connected');
+    const publish = async (topicName: string, payloadOf: (n: number) => string, isDone: () => boolean) => {
+      for (let n = 0; n < 30; n++) await two.edge.broker.publish({ topicName, payload: payloadOf(n), qos: 1 });
+      await passUntil(isDone);
     };
-    await until(() => two.advance(10).then(() => bridge.state.kind === 'connected'));
-    await publish('sensors/bad', 'no JSON', () => bridge.state.kind === 'held');
-    await publish('sensors/good', '{}', () => bridge.stats.sent === 30);
+    return { bridge, publish, passUntil };
+  };
+
+  it('writes the rows of other topics exactly once after many messages that a trigger refuses', async () => {
+    await server.ask(trigger(`RAISE 'no'`));
+    await using two = await TwoBrokers.start({ edge: { engine: { streams: ['all sensors/#'] } } });
+    const { bridge, publish } = await startBridge(two);
+    await publish(
+      'sensors/bad',
+      (n) => `{"n": ${n}, "room": {"celsius": 7}}`,
+      () => bridge.state.kind === 'held',
+    );
+    await publish(
+      'sensors/good',
+      (n) => `{"n": ${n}}`,
+      () => bridge.stats.sent === 30,
+    );
     expect([await rows(), bridge.stats.refused]).toEqual([[{ rows: 30 }], 30]);
+  });
+
+  it.each([
+    ['no JSON', 'SELECT 1', 'N/A'],
+    ['a wrong type', 'SELECT 1', '{"room": {"celsius": "hot"}}'],
+    ['CHECK', 'SELECT 1', '{"room": {"celsius": 9999}}'],
+    ['NOT NULL', 'ALTER TABLE readings ALTER celsius SET NOT NULL', '{}'],
+    ['a conflict', `INSERT INTO readings VALUES (now(), 'bad'); CREATE UNIQUE INDEX ON readings (device)`, '{}'],
+    [
+      'the type of an extension',
+      'CREATE EXTENSION IF NOT EXISTS hstore; ALTER TABLE readings ALTER device TYPE hstore USING NULL',
+      '{}',
+    ],
+  ])('starts no hold for invalid values: %s', async (_, setup, payload) => {
+    await server.ask(setup);
+    await using two = await TwoBrokers.start();
+    const { bridge, publish } = await startBridge(two);
+    const isDone = () => bridge.stats.refused === 30 || bridge.state.kind !== 'connected';
+    await publish('sensors/bad', (n) => payload + ' '.repeat(n), isDone);
+    expect([bridge.state.kind, bridge.stats.refused]).toEqual(['connected', 30]);
+  });
+
+  it('keeps the rows for which a sequence has no value left', async () => {
+    await server.ask(`ALTER TABLE readings ADD n smallserial; SELECT setval('readings_n_seq', 32767)`);
+    expect(await attempt(sinkTo(), numbered(0, 2))).toMatchObject({
+      refused: [],
+      deferred: [
+        [0, {}],
+        [1, {}],
+      ],
+    });
   });
 
   it('rejects only the invalid messages among a thousand', async () => {
@@ -176,14 +229,159 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await sinkTo({ reader: 'another log' }).resumeOffset('sensors/#')).toBeUndefined();
   });
 
-  it('deduplicates non-stream messages with a unique key', async () => {
-    const sink = sinkTo();
-    const batch = [sinkMessage('{}'), sinkMessage('{}')];
-    await write(sink, batch);
-    expect(await rows()).toEqual([{ rows: 2 }]);
-    await server.ask('TRUNCATE readings; CREATE UNIQUE INDEX ON readings (time, device)');
-    expect(await write(sink, batch)).toEqual(new Map());
-    expect(await rows()).toEqual([{ rows: 1 }]);
+  describe('with a column for the message id', () => {
+    const keyed = { columns: { ...columns, id: `\${id}` } };
+    const messages = (first: number, count: number) =>
+      numbered(first, count).map((one) => ({ ...one, id: `id-${one.offset}`, offset: undefined }));
+    const writeCounting = async (sink: PostgresSink, batch: readonly SinkMessage[]) => {
+      const result = { duplicates: 0, refused: [] as string[] };
+      await sink.write(batch, {
+        signal: new AbortController().signal,
+        allowance: new TransferAllowance(),
+        storeRejected: async (some) => void result.refused.push(...Array.from(some.values(), ({ why }) => why)),
+        onDuplicates: (count) => {
+          result.duplicates += count;
+        },
+      });
+      return result;
+    };
+    beforeEach(async () => {
+      await server.ask('ALTER TABLE readings ADD id text');
+    });
+
+    it.each([
+      ['a primary key', 'ALTER TABLE readings ADD PRIMARY KEY (time, id)'],
+      ['a deferred key', 'ALTER TABLE readings ADD UNIQUE (id) DEFERRABLE INITIALLY DEFERRED'],
+      ['a second key', 'CREATE UNIQUE INDEX ON readings (celsius); CREATE UNIQUE INDEX ON readings (id)'],
+      [
+        "a partition's key",
+        `DROP TABLE readings;
+         CREATE TABLE readings (time timestamptz, device text, celsius int, id text) PARTITION BY RANGE (celsius);
+         CREATE TABLE rest PARTITION OF readings (UNIQUE (id)) DEFAULT`,
+      ],
+      [
+        'a key that the user may not read',
+        `CREATE UNIQUE INDEX ON readings (id); CREATE ROLE blind LOGIN; GRANT CREATE ON SCHEMA public TO blind;
+         GRANT INSERT (time, device, celsius, id) ON readings TO blind`,
+      ],
+    ])('skips and counts the repeats under %s', async (_, setup) => {
+      await server.ask(setup);
+      const sink = sinkTo({
+        ...keyed,
+        ...(setup.includes('blind') && { url: server.url.replace('postgres@', 'blind@') }),
+      });
+      expect(await sink.check()).toHaveLength(1);
+      expect(await writeCounting(sink, messages(0, 10))).toEqual({ duplicates: 0, refused: [] });
+      expect(await writeCounting(sink, [...messages(4, 10), ...messages(13, 1)])).toEqual({
+        duplicates: 7,
+        refused: [],
+      });
+      expect(await rows('count(*)::int AS rows, count(DISTINCT id)::int AS ids')).toEqual([{ rows: 14, ids: 14 }]);
+    });
+
+    it.each(['(time, device)', '(time, device) INCLUDE (id)'])(
+      'rejects a conflict on %s, and names the key',
+      async (key) => {
+        await server.ask(`CREATE UNIQUE INDEX series ON readings ${key}; CREATE UNIQUE INDEX ON readings (id)`);
+        const named = expect.stringContaining('unique constraint "series"');
+        expect(await writeCounting(sinkTo(keyed), messages(0, 3))).toEqual({ duplicates: 0, refused: [named, named] });
+        expect(await write(sinkTo(), messages(5, 1))).toEqual(new Map([[0, named]]));
+      },
+    );
+
+    it('gives equal QoS 0 messages of one millisecond a row each', async () => {
+      await server.ask('ALTER TABLE readings ADD PRIMARY KEY (time, id)');
+      await using two = await TwoBrokers.start();
+      const { bridge, passUntil } = await startBridge(two, keyed);
+      for (const _ of [1, 2]) await two.edge.broker.publish({ topicName: 'sensors/a', payload: '{}', qos: 0 });
+      await passUntil(() => bridge.stats.sent === 2);
+      expect(await rows()).toEqual([{ rows: 2 }]);
+    });
+
+    it('fails a batch whose wait for a standby is cancelled, also if it has only repeats', async () => {
+      await server.ask('ALTER TABLE readings ADD PRIMARY KEY (id)');
+      const sink = sinkTo(keyed);
+      await write(sink, messages(0, 1));
+      const setStandby = async (name: string) => {
+        await server.ask(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`);
+        await server.ask('SELECT pg_reload_conf()');
+        await until(
+          async () => (await server.ask('SHOW synchronous_standby_names'))[0]?.['synchronous_standby_names'] === name,
+        );
+        await server.ask('CHECKPOINT'); // the checkpointer applies the setting
+      };
+      await setStandby('absent');
+      try {
+        for (const _ of ['new', 'repeated']) {
+          let outcome: string | undefined;
+          void write(sink, messages(1, 2))
+            .then(() => 'written', String)
+            .then((text) => {
+              outcome = text;
+            });
+          const cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+          await until(async () => (await server.ask(cancel)) && outcome !== undefined);
+          expect(outcome).toContain('the standby may not have the commit');
+        }
+      } finally {
+        await setStandby('');
+      }
+    });
+  });
+
+  it.each([
+    ['deferred', 'CREATE TABLE deferred (n serial PRIMARY KEY DEFERRABLE, device text)'],
+    ['typed', `CREATE DOMAIN site AS text NOT NULL; CREATE TABLE typed (site site DEFAULT 'north', device text)`],
+    ['public.line', 'CREATE TABLE line (device text)'],
+    ['path', 'CREATE TABLE public.path (gone int, device text); ALTER TABLE path DROP gone'],
+    [
+      'ruled',
+      `CREATE TABLE behind (device text); CREATE VIEW ruled AS SELECT DISTINCT device FROM behind;
+       CREATE RULE store AS ON INSERT TO ruled DO INSTEAD INSERT INTO behind VALUES (NEW.device)`,
+    ],
+  ])('accepts the table %s, as an ordinary INSERT does', async (table, setup) => {
+    await server.ask(setup);
+    const sink = sinkTo({ table, columns: { device: columns.device } });
+    expect([(await sink.check()).length, await write(sink, [sinkMessage('{}')])]).toEqual([1, new Map()]);
+    expect(await server.ask(`SELECT device FROM ${table}`)).toEqual([{ device: 'hall/climate' }]);
+  });
+
+  it('stores one instant as one time in a column without a zone', async () => {
+    await server.ask('ALTER TABLE readings ADD local timestamp, ADD day date');
+    const sink = sinkTo({ columns: { time: columns.time, local: `\${payload}`, day: `\${payload}` } });
+    const same = [
+      '2026-06-30T23:30:00Z',
+      '2026-06-30 23:30:00',
+      '1782862200',
+      '2026-07-01T01:30:00.000+02:00',
+      '2026-07-01 01:30+02',
+      '2026-06-30T20:00:00 -0330',
+      '20260701T013000+0200',
+      'Wed, 01 Jul 2026 01:30:00 +0200',
+      'Tue, 30 Jun 2026 23:30:00 GMT',
+    ];
+    const invalid = ['2026-02-30T01:30:00+02:00', '2026-07-01 01:30:00 CEST', '01.07.2026 01:30:00+02'];
+    const refused = await write(
+      sink,
+      [...invalid, ...same].map((text) => sinkMessage(text)),
+    );
+    expect(invalid.map((_, index) => refused.get(index))).toEqual(
+      [/out of range/, /time zone/, /time zone/].map((one) => expect.stringMatching(one)),
+    );
+    expect(await rows('DISTINCT local::text, day::text')).toEqual([
+      { local: '2026-06-30 23:30:00', day: '2026-06-30' },
+    ]);
+  });
+
+  it('stores bytes unchanged', async () => {
+    await server.ask('ALTER TABLE readings ADD body bytea, ADD field bytea');
+    const binary = Buffer.from([0xef, 0xbb, 0xbf, 0x5c, 0x5c, 0xff, 0]);
+    await write(sinkTo({ columns: { time: columns.time, body: `\${payload}` } }), [sinkMessage(binary)]);
+    const path = 'C:\\\\new\\101';
+    await write(sinkTo({ columns: { time: columns.time, field: `\${json.path}` } }), [
+      sinkMessage(JSON.stringify({ path })),
+    ]);
+    expect(await rows('coalesce(body, field) AS bytes')).toEqual([{ bytes: binary }, { bytes: Buffer.from(path) }]);
   });
 
   it('writes each message once if the response to COMMIT is lost', async () => {
@@ -454,10 +652,11 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
   it('omits the text of an internal error, with which an extension may reject a value', async () => {
     // A mock, because only a procedural language or an extension raises such an error at will.
     const error = Object.assign(new Error('invalid geometry: salary'), { severity: 'ERROR', code: 'XX000' });
-    const query = async (text: string) => (text === 'INSERT' ? Promise.reject(error) : undefined);
+    const query = async (text: string) => (text.startsWith('INSERT') ? Promise.reject(error) : { rowCount: 1 });
     const timing = { clock: systemClock, usualMs: 1000, allowance: new TransferAllowance(), hasExtraTime: false };
-    const inserter = new RowInserter(Object.assign(new Client(), { query }), 'readings', timing);
-    await expect(inserter.insert('INSERT', [{ index: 0, json: '{}' }])).rejects.toMatchObject({
+    const table = new TargetTable('readings', { names: ['device'], idNames: [] });
+    const inserter = new RowInserter(Object.assign(new Client(), { query }), table, timing);
+    await expect(inserter.insert([{ index: 0, json: '{}' }])).rejects.toMatchObject({
       code: 'UNREACHED',
       message: 'the database failed to insert a row (SQLSTATE XX000)',
       unredacted: error.message,

@@ -85,6 +85,23 @@ describe.each([...Object.keys(SINKS), 'MQTT'])('%s:', (kind) => {
     expect(ofFirst).toEqual(ofFirst.toSorted((a, b) => a - b));
   });
 
+  it.each([
+    ['in its first connection', 2, 1000],
+    ['after ten minutes', 11, 55_000],
+  ])('an operator turns the held messages into dead letters %s', async (_, steps, stepMs) => {
+    await using run = await start(kind);
+    const { bridge } = run;
+    await run.publish((n) => `t/bad/${n % 2}`, numbered('bad', 65));
+    await run.pass(steps, stepMs);
+    const held = 65 - bridge.stats.refused;
+    expect([bridge.state.kind, bridge.heldMessages, bridge.rejectHeld()]).toEqual(['held', held, held]);
+    await run.pass(3);
+    expect([bridge.state.kind, bridge.stats.refused, bridge.heldMessages]).toEqual(['connected', 65, 0]);
+    await run.publish(() => 't/bad/later', numbered('bad later', 45));
+    await run.pass(2);
+    expect(bridge.state.kind).toBe('held');
+  });
+
   it('held messages survive a crash', async () => {
     await using run = await start(kind);
     run.target.isBroken = true;

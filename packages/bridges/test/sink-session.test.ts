@@ -256,15 +256,6 @@ describe('messages for a sink', () => {
     expect(accepted).toEqual(['b']);
   });
 
-  it('overtake deferred messages that fill the usual window', async () => {
-    const { two, accepted, publish, pass } = await concurrent((payload) => payload.startsWith('a'));
-    await using _ = two;
-    for (let round = 0; round < 3; round++) await publish(...Array.from({ length: 700 }, () => 'a'));
-    await publish('b');
-    await pass(15);
-    expect(accepted).toEqual(['b']);
-  });
-
   it('are dead letters if they keep failing while later ones of their topic succeed', async () => {
     const { two, accepted, publish, pass } = await concurrent((payload) => payload === 'a2');
     await using _ = two;

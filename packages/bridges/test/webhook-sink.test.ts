@@ -71,6 +71,12 @@ describe('a webhook target', () => {
     });
   });
 
+  it('can decode each topic from its header', async () => {
+    const topics = ['Küche', 'K%C3%BCche', 'valve 50%', 'room%201', '  pump  ', 'a/😀'];
+    for (const topic of topics) await write(createSink(), [sinkMessage(topic, { topic })]);
+    expect(heard.map(({ headers }) => decodeURIComponent(String(headers['mqtt-topic'])))).toEqual(topics);
+  });
+
   it('gets many messages as an array', async () => {
     const batch = ['{"n": 12345678901234567890}', 'text', Buffer.from([0xff])].map((payload) => sinkMessage(payload));
     await write(createSink({ batch: 100 }), batch);

@@ -9,6 +9,8 @@ export interface BridgeStats {
   sent: number;
   /** Messages that were resent because they were not acknowledged. */
   repeated: number;
+  /** Those of `sent` that the target has skipped, because it already had them. */
+  duplicates: number;
   /** Messages that the local broker has accepted from the remote broker. */
   received: number;
   /** Messages that the target or the local broker rejected. They are stored under `$refused/`. */
@@ -26,6 +28,7 @@ export interface BridgeStats {
 export const newBridgeStats = (): BridgeStats => ({
   sent: 0,
   repeated: 0,
+  duplicates: 0,
   received: 0,
   refused: 0,
   tooOld: 0,

@@ -10,6 +10,7 @@ export { deadLetterPrefix, INBOUND_REASON_PREFIX };
 
 /** The broker appends this as the last user property if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
+const MESSAGE_ID = 'message-id';
 /** The largest Message Expiry Interval. */
 const SECONDS_MAX = 0xffff_ffff;
 
@@ -18,6 +19,8 @@ export interface DeadLetter {
   readonly why: string;
   /** NaN if unknown. */
   readonly publishedAtMs: number;
+  /** The id with which the message is resent; see Sink.keepsIds. */
+  readonly messageId?: string | undefined;
 }
 
 /** A dead letter that is being resent. */
@@ -25,14 +28,16 @@ interface Resent extends PublishPacket {
   /** When the message became a dead letter. */
   readonly refusedAtMs?: number;
   readonly reason?: string | undefined;
+  readonly messageId?: string | undefined;
 }
 
-/** A dead letter does not expire. Its message's deadline follows the reason, where no publisher can put one. */
-export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: DeadLetter): PublishPacket {
+/** A dead letter does not expire. Its message's deadline and id follow the reason, where no publisher can put them. */
+export function toDeadLetter(bridge: string, { packet, why, publishedAtMs, messageId }: DeadLetter): PublishPacket {
   const { messageExpiryInterval: _, userProperties: given = [], ...properties } = packet.properties ?? {};
   const expiresAtMs = expiresAtMsOf(packet);
   const deadline = expiresAtMs === undefined ? [] : [[EXPIRES_AT, String(expiresAtMs)] as const];
-  const userProperties = [...withRejection(given, why, publishedAtMs), ...deadline];
+  const id = messageId === undefined ? [] : [[MESSAGE_ID, messageId] as const];
+  const userProperties = [...withRejection(given, why, publishedAtMs), ...deadline, ...id];
   return {
     ...packet,
     qos: 1,
@@ -56,11 +61,11 @@ export function deadlineOf({ properties }: Partial<Pick<StreamEntry, 'properties
 export function fromDeadLetter(
   bridge: string,
   letter: PublishPacket,
-  expiry?: { readonly clock: Clock; readonly resendsExpired?: boolean },
+  { clock, resendsExpired }: { readonly clock: Clock; readonly resendsExpired?: boolean },
 ): Resent {
   const { before, acceptedAt, reason, after } = splitRejection(letter.properties?.userProperties ?? []);
   const expiresAtMs = deadlineOf(letter);
-  const addedByBroker = expiresAtMs === undefined ? after : after.slice(1);
+  const addedByBroker = after.filter(([name]) => name !== EXPIRES_AT && name !== MESSAGE_ID);
   const dated = addedByBroker.map(
     ([name, value]) => [name, name === PUBLISHED_AT ? (acceptedAt ?? value) : value] as const,
   );
@@ -70,9 +75,9 @@ export function fromDeadLetter(
     properties: { ...letter.properties, userProperties: [...before, ...dated] },
     refusedAtMs: Number(addedByBroker.find(([name]) => name === PUBLISHED_AT)?.[1]),
     reason,
+    messageId: after.find(([name]) => name === MESSAGE_ID)?.[1],
   };
-  if (expiresAtMs === undefined || expiry === undefined) return message;
-  const { clock, resendsExpired } = expiry;
+  if (expiresAtMs === undefined) return message;
   const seconds = Math.min(SECONDS_MAX, Math.max(0, Math.ceil((expiresAtMs - clock.wallTime()) / 1000)));
   if (seconds === 0 && resendsExpired) return exemptFromExpiry(message, expiresAtMs);
   const properties = { ...message.properties, messageExpiryInterval: seconds };
@@ -81,6 +86,8 @@ export function fromDeadLetter(
 
 /** Why a resent message was a dead letter. If it has expired, it is stored as one again, with this reason. */
 export const formerReasonOf = (packet: Resent): string | undefined => packet.reason;
+
+export const formerIdOf = (packet: Resent): string | undefined => packet.messageId;
 
 /** Returns undefined for a message that is not being resent. */
 export const refusedAtMsOf = (packet: Resent): number | undefined => packet.refusedAtMs;

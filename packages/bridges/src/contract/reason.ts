@@ -7,4 +7,6 @@ export interface Reason {
   readonly why: string;
   /** The reason with the target's answer, if `why` omits that. Only for the dead letter and the log level `debug`. */
   readonly unredacted?: string | undefined;
+  /** Whether the message has an invalid or conflicting value. That says nothing about the target, and starts no hold. */
+  readonly isInvalid?: boolean;
 }

@@ -49,6 +49,8 @@ export interface SinkWork {
    * messages: the sink must roll back, and gets the batch again later.
    */
   readonly mayCommit?: () => boolean;
+  /** Counts accepted messages that were skipped, because the target already has them. */
+  readonly onDuplicates?: (messages: number) => void;
 }
 
 /** A temporary failure: the target has neither accepted nor rejected the message. */
@@ -88,7 +90,12 @@ export interface Sink {
    */
   readonly concurrency?: number | undefined;
   /** The maximum number of unacknowledged messages. If all of them are deferred, nothing else is sent. */
-  readonly window?: number;
+  readonly window?: number | undefined;
+  /**
+   * Whether a resent dead letter has the id of its message. A crash can store a dead letter twice, or beside its row.
+   * Other targets get a new id, because they may remember their rejection of the old one.
+   */
+  readonly keepsIds?: boolean;
   /**
    * Connects without writing, and returns the findings. If a sink lacks this method, it connects on the first write().
    */
@@ -114,6 +121,8 @@ export interface Sink {
    * method. For `since`, see QueuedFilter.
    */
   resumeOffset?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
+  /** Drops deferred messages that will not be passed again. A sink needs this if it buffers them. */
+  forget?(messages: readonly SinkMessage[]): void;
   /** Called periodically while there is nothing to write. An exception ends the session. */
   probe?(signal: AbortSignal): Promise<void>;
   close(): Promise<void>;

@@ -78,6 +78,8 @@ export class KafkaProducer {
   readonly #partitions = new Map<string, Partition>();
   /** The partition of each record that an earlier write() left queued. */
   readonly #queuedIn = new WeakMap<Outgoing, Partition>();
+  /** Partitions that have queued a record which must not be sent any more. */
+  readonly #withdrawn = new Set<Partition>();
   #producer: ProducerId | undefined;
 
   constructor(cluster: KafkaCluster, topics: TopicMetadata, clock: Clock) {
@@ -97,11 +99,27 @@ export class KafkaProducer {
     return this.#producer;
   }
 
+  /** Keeps later calls of write() from sending a deferred record. */
+  withdraw(record: Outgoing): void {
+    const partition = record.isQueued ? this.#queuedIn.get(record) : undefined;
+    if (partition !== undefined) this.#withdrawn.add(partition);
+  }
+
+  /** A batch cannot change, so the partition's other records are queued again when they are next written. */
+  #unqueueWithdrawn(): void {
+    for (const { batches } of this.#withdrawn) {
+      if ((batches[0]?.attempts ?? 0) > 0) this.#forgetProducer();
+      settle(batches.splice(0), { kind: 'deferred', why: 'another record of its batch has expired' });
+    }
+    this.#withdrawn.clear();
+  }
+
   /** Sets the outcome of each record. A deferred record may be written by a later call. Errors: REFUSED. */
   async write(
     records: readonly Outgoing[],
     { signal, allowance }: Pick<SinkWork, 'signal' | 'allowance'>,
   ): Promise<void> {
+    this.#unqueueWithdrawn();
     const open = records.filter(isOpen);
     for (const record of open) record.outcome = undefined;
     try {

@@ -88,6 +88,14 @@ export class KafkaSink implements Sink {
     return deferrals;
   }
 
+  forget(messages: readonly SinkMessage[]): void {
+    for (const message of messages) {
+      const record = this.#deferred.get(message);
+      if (record !== undefined) this.#producer.withdraw(record);
+      this.#deferred.delete(message);
+    }
+  }
+
   async close(): Promise<void> {
     this.#cluster.close('the bridge is stopping');
   }

@@ -1,6 +1,7 @@
 // Maps a message to a row. Each column has a template with these placeholders:
 //
 //   ${time}               when the broker accepted the message
+//   ${id}                 the message id, which identifies a repeat
 //   ${topic}              the destination topic of the route
 //   ${1}                  the value of the first wildcard in the route's filter
 //   ${json}               the whole payload, which must be JSON
@@ -11,12 +12,13 @@
 //   ${bytes}              the payload, for a bytea column
 //
 // A template that is a single placeholder keeps the value's type; any other template yields text. Rows are sent as
-// JSON, and PostgreSQL converts the values to the column types.
+// JSON, and PostgreSQL converts the values to the column types. Where that would change a value, as with times and
+// bytes, it is converted here.
 
 import { isUtf8 } from 'node:buffer';
 import type { SinkMessage } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
-import { convertUnixTimes, STRING_OR_NUMBER } from './unix-time.js';
+import { convertTimes, STRING_OR_NUMBER } from './time-values.js';
 
 /** Returns a column value as JSON, or undefined for NULL. */
 type Value = (message: MessageFields) => string | undefined;
@@ -31,20 +33,29 @@ const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
 const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
 /** A path step: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of the name. */
 const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;
-const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|topic|payload|bytes|json[\w.]*)\b(?![":])[ )}]*/;
+const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|id|topic|payload|bytes|json[\w.]*)\b(?![":])[ )}]*/;
 const INVALID_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
+
+const BYTEA = 17;
+const BYTE_ORDER_MARK = '\ufeff';
 
 /** The message cannot be converted to a row. */
 export class RowConversionError extends Error {}
 
 export class ColumnMapping {
   readonly names: readonly string[];
-  readonly #values: readonly (readonly [string, Value])[];
+  /** The columns that contain the message id. */
+  readonly idNames: readonly string[];
+  readonly #values: readonly { readonly name: string; readonly value: Value; readonly bytes: Value }[];
 
   /** Errors: INVALID_COLUMN. */
   constructor(columns: Readonly<Record<string, string>>) {
     this.names = Object.keys(columns);
-    this.#values = Object.entries(columns).map(([name, text]) => [JSON.stringify(name), compileTemplate(name, text)]);
+    this.idNames = this.names.filter((name) => columns[name]?.includes(`\${id}`));
+    this.#values = Object.entries(columns).map(([name, text]) => {
+      const value = compileTemplate(name, text);
+      return { name: JSON.stringify(name), value, bytes: asBytes(text, value) };
+    });
   }
 
   /**
@@ -54,10 +65,11 @@ export class ColumnMapping {
   rowOf(message: SinkMessage, types: readonly number[] = []): string {
     const fields = new MessageFields(message);
     try {
-      const values = this.#values.map(([name, value], index) => {
-        const json = convertUnixTimes(value(fields) ?? 'null', types[index] ?? 0);
-        if (json !== undefined) return `${name}:${json}`;
-        throw new RowConversionError(`the number for the column ${name} is not a Unix time from 2001 to 2286`);
+      const values = this.#values.map(({ name, value, bytes }, index) => {
+        const type = types[index] ?? 0;
+        const json = convertTimes((type === BYTEA ? bytes : value)(fields) ?? 'null', type);
+        if (typeof json === 'string') return `${name}:${json}`;
+        throw new RowConversionError(`the value for the column ${name} ${json.problem}`);
       });
       return `{${values.join(',')}}`;
     } catch (error) {
@@ -92,6 +104,18 @@ function compileTemplate(column: string, text: string): Value {
   };
 }
 
+/** The value for a bytea column, whose text input would interpret backslashes. A constant is left to that input. */
+function asBytes(text: string, value: Value): Value {
+  if (text === `\${payload}`) return ({ message }) => hexOf(message.payload);
+  if (text.includes(`\${bytes}`) || !PLACEHOLDER.test(text)) return value;
+  return (fields) => {
+    const json = value(fields);
+    return json === undefined || json === 'null' ? undefined : hexOf(Buffer.from(toText(json)));
+  };
+}
+
+const hexOf = (bytes: Buffer): string => `"\\\\x${bytes.toString('hex')}"`;
+
 function toText(json: string | undefined): string {
   if (json === undefined) return '';
   return json.startsWith('"') ? String(JSON.parse(json)) : json;
@@ -99,15 +123,16 @@ function toText(json: string | undefined): string {
 
 function placeholder(column: string, name: string): Value {
   if (name === 'time') return ({ message }) => JSON.stringify(new Date(message.publishedAtMs).toISOString());
+  if (name === 'id') return ({ message }) => JSON.stringify(message.id);
   if (name === 'topic') return ({ message }) => JSON.stringify(message.topic);
   if (name === 'payload') return ({ text }) => JSON.stringify(text);
-  if (name === 'bytes') return ({ message }) => JSON.stringify(`\\x${message.payload.toString('hex')}`);
+  if (name === 'bytes') return ({ message }) => hexOf(message.payload);
   if (name === 'json') return (fields) => (fields.json === undefined ? undefined : fields.text);
   if (/^json(\.|\[[\d"'])/.test(name)) return fieldAt(name.slice('json'.length));
   if (/^[1-9]\d?$/.test(name)) return ({ message }) => JSON.stringify(message.wildcards[Number(name) - 1]);
   throw new BridgeError(
     'INVALID_COLUMN',
-    `the column ${column} has an invalid template: \${${name}} is not time, topic, payload, bytes, json, json.FIELD or the number of a wildcard`,
+    `the column ${column} has an invalid template: \${${name}} is not time, id, topic, payload, bytes, json, json.FIELD or the number of a wildcard`,
   );
 }
 
@@ -136,9 +161,7 @@ class MessageFields {
   }
 
   get text(): string {
-    if (this.#text === undefined && !isUtf8(this.message.payload))
-      throw new RowConversionError('the payload is not valid UTF-8');
-    this.#text ??= String(this.message.payload);
+    this.#text ??= textOf(this.message.payload);
     return this.#text;
   }
 
@@ -146,6 +169,16 @@ class MessageFields {
     this.#json ??= { value: parseJson(this.text) };
     return this.#json.value;
   }
+}
+
+/** The terminator or the padding of a C string, and a byte-order mark, are not part of the text. */
+function textOf(payload: Buffer): string {
+  if (!isUtf8(payload)) throw new RowConversionError('the payload is not valid UTF-8');
+  let end = payload.length;
+  while (payload[end - 1] === 0) end--;
+  const text = payload.toString('utf8', 0, end);
+  if (text.includes('\0')) throw new RowConversionError('the payload has a NUL byte within its text');
+  return text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text;
 }
 
 /** Parses JSON. Numbers that a double would round become marked strings, so that no digit is lost. */

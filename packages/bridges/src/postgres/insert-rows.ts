@@ -5,9 +5,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { extraTransferMs, SMALL_TRANSFER_BYTES, type TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { waitAtMost } from '@robustmq/stdx/pause';
-import type { Client, DatabaseError } from 'pg';
+import type { Client, DatabaseError, QueryResult } from 'pg';
 import type { Reason } from '../contract/reason.js';
 import { BridgeError } from '../errors.js';
+import type { IdKey, TargetTable } from './target-table.js';
 
 export interface Row {
   /** The index of the message in the batch. */
@@ -37,8 +38,13 @@ export interface Rejection {
  * SQLSTATE classes for connection, transaction state, rollback, resource, lock, operator, system and internal errors.
  */
 const SERVER_ERRORS = /^(08|25|40|53|55|57|58|F0|XX)/;
-/** SQLSTATEs for values that violate a type, a constraint, a view check or a size limit, and for RAISE and ASSERT. */
-const ROW_ERRORS = /^(22|23|44|54|P0001|P0004)/;
+/** SQLSTATEs for values that violate a type, a constraint, a view check or a size limit. */
+const VALUE_ERRORS = /^(22|23|44|54)/;
+/** SQLSTATEs for RAISE and ASSERT. */
+const RAISED_ERRORS = /^(P0001|P0004)/;
+const UNIQUE_VIOLATION = '23505';
+const SEQUENCE_EXHAUSTED = '2200H';
+const NO_PRIVILEGE = '42501';
 /** Names of the PostgreSQL routines that raise an error. Unlike messages, they do not depend on the locale. */
 const RAISE = 'exec_stmt_raise';
 const ROW_SECURITY = 'ExecWithCheckOptions';
@@ -77,54 +83,87 @@ export class RowInserter {
   readonly rejected = new Map<number, Rejection>();
   /** The highest index of an inserted row. */
   lastInserted = -1;
+  /** The number of rows that were skipped, because the table has them under their message id. */
+  duplicates = 0;
   readonly #client: Client;
-  readonly #table: string;
+  readonly #table: TargetTable;
   readonly #timing: Timing;
+  readonly #idKeys = new Map<string, readonly IdKey[]>();
+  /** After the first conflict, the statement skips the rows that the table has under these keys. */
+  #skippingKeys: readonly IdKey[] = [];
   #triggers: readonly { readonly name: string; readonly routine: string }[] | undefined;
 
-  constructor(client: Client, table: string, timing: Timing) {
+  constructor(client: Client, table: TargetTable, timing: Timing) {
     this.#client = client;
     this.#table = table;
     this.#timing = timing;
   }
 
   /** Inserts the rows and records the rejected ones. Throws errors that affect all rows. */
-  async insert(statement: string, rows: readonly Row[]): Promise<void> {
+  async insert(rows: readonly Row[]): Promise<void> {
     const [first] = rows;
     if (first === undefined) return;
-    const error = await this.#attempt(statement, rows);
-    if (error === undefined) {
-      this.lastInserted = Math.max(this.lastInserted, rows.at(-1)?.index ?? -1);
+    const statement = this.#table.insert(this.#skippingKeys);
+    const outcome = await this.#attempt(statement, rows);
+    if (typeof outcome === 'number') {
+      const skipped = this.#skippingKeys.length === 0 ? 0 : rows.length - outcome;
+      this.duplicates += skipped;
+      if (skipped < rows.length) this.lastInserted = Math.max(this.lastInserted, rows.at(-1)?.index ?? -1);
       return;
     }
+    const error = outcome;
+    const keys = error.code === UNIQUE_VIOLATION ? await this.#idKeysOf(error) : [];
+    // A crash repeats whole batches, which are too slow to bisect. A repeat may also conflict on another key first.
+    // The failed insert has written to the log, so the commit waits for a standby even if every row is skipped.
+    if (this.#skippingKeys.length === 0 && keys.some(({ isReadable }) => isReadable)) {
+      this.#skippingKeys = keys.filter(({ isReadable }) => isReadable);
+      return await this.insert(rows);
+    }
+    const isInvalid = isInvalidValue(error) || (await this.#isUnconvertible(error, rows));
+    if (!isInvalid && isInternal(error)) {
+      const why = `the database failed to insert a row (SQLSTATE ${error.code})`;
+      throw new BridgeError('UNREACHED', why, { unredacted: errorMessage(error) });
+    }
+    const isAboutRow = isInvalid || isRefusal(error);
     // Check whether the error affects all rows. If a column or a privilege is missing, even an empty batch fails.
-    if (this.rejected.size === 0 && !isAboutRow(error)) await this.#client.query(statement, ['[]']);
-    if (rows.length === 1) {
-      this.rejected.set(first.index, { reason: await this.#describe(error), isAboutRow: isAboutRow(error) });
-      return;
+    if (this.rejected.size === 0 && !isAboutRow) await this.#client.query(statement, ['[]']);
+    if (rows.length > 1) {
+      const half = Math.ceil(rows.length / 2);
+      await this.insert(rows.slice(0, half));
+      await this.insert(rows.slice(half));
+    } else if (keys.some(({ name }) => name === error.constraint)) this.duplicates++;
+    else {
+      const reason = await this.#describe(error);
+      this.rejected.set(first.index, { reason: isInvalid ? { ...reason, isInvalid } : reason, isAboutRow });
     }
-    const half = Math.ceil(rows.length / 2);
-    await this.insert(statement, rows.slice(0, half));
-    await this.insert(statement, rows.slice(half));
   }
 
-  async #attempt(statement: string, rows: readonly Row[]): Promise<DatabaseError | undefined> {
+  /** Returns the number of rows that the statement has affected, or its error. */
+  async #attempt(statement: string, rows: readonly Row[]): Promise<number | DatabaseError> {
     await this.#client.query('SAVEPOINT rows');
     try {
-      await sendRows(this.#client, statement, rows, this.#timing);
-      return undefined;
+      return (await sendRows(this.#client, statement, rows, this.#timing)).rowCount ?? 0;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
       const { severity, code = '', routine } = error;
-      if (severity === undefined) throw error;
-      if (SERVER_ERRORS.test(code) && routine !== RAISE) {
-        if (!INTERNAL_ERRORS.test(code)) throw error;
-        const why = `the database failed to insert a row (SQLSTATE ${code})`;
-        throw new BridgeError('UNREACHED', why, { unredacted: errorMessage(error) });
-      }
+      if (severity === undefined || (SERVER_ERRORS.test(code) && routine !== RAISE && !isInternal(error))) throw error;
       await this.#client.query('ROLLBACK TO rows; RELEASE rows');
       return error;
     }
+  }
+
+  async #idKeysOf(error: DatabaseError): Promise<readonly IdKey[]> {
+    const table = JSON.stringify([error.schema, error.table]);
+    const keys = this.#idKeys.get(table) ?? (await this.#table.idKeys(this.#client, error));
+    this.#idKeys.set(table, keys);
+    return keys;
+  }
+
+  /** The type of an extension may reject a value with any SQLSTATE. It then does so without an insert too. */
+  async #isUnconvertible(error: DatabaseError, rows: readonly Row[]): Promise<boolean> {
+    if (isRefusal(error) || error.routine === NO_PARTITION || error.code === NO_PRIVILEGE) return false;
+    const outcome = await this.#attempt(this.#table.convert, rows);
+    return typeof outcome !== 'number' && outcome.code === error.code && outcome.routine === error.routine;
   }
 
   /** Describes an error. Looks up the trigger, because the error context names only the functions that were running. */
@@ -140,7 +179,7 @@ export class RowInserter {
         `SELECT DISTINCT tgname AS name, proname AS routine
           FROM pg_trigger JOIN pg_proc ON pg_proc.oid = tgfoid
           WHERE tgrelid = to_regclass($1) OR tgrelid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1))`,
-        [this.#table],
+        [this.#table.name],
       )
     ).rows;
     const running: readonly string[] = where.match(/[^\s."]+(?="?\(\))/g) ?? [];
@@ -167,7 +206,7 @@ export class RowInserter {
 }
 
 /** Small rows get no extra time, because the session that follows a timeout starts with a smaller batch. */
-async function sendRows(client: Client, text: string, rows: readonly Row[], timing: Timing): Promise<unknown> {
+async function sendRows(client: Client, text: string, rows: readonly Row[], timing: Timing): Promise<QueryResult> {
   const { clock, usualMs, allowance, hasExtraTime } = timing;
   const array = `[${rows.map(({ json }) => json).join(',')}]`;
   const largeSizes = rows.filter(isLarge).map(({ json }) => Buffer.byteLength(json));
@@ -175,12 +214,15 @@ async function sendRows(client: Client, text: string, rows: readonly Row[], timi
   const bytes = Math.max(...largeSizes);
   // `pg` 8.11 reads the timeout of a single query only from a Query object.
   const { Query } = await import('pg');
-  const inserted = new Promise((resolve, reject) => {
+  const inserted = new Promise<QueryResult>((resolve, reject) => {
     const query = new Query(text, [array], (error, result) => (error ? reject(error) : resolve(result)));
     client.query(Object.assign(query, { query_timeout: usualMs + extraTransferMs(Buffer.byteLength(array)) }));
   });
   // The ordinary timeout is measured here, because only its text tells a timeout of `pg` from other errors.
-  if ((await waitAtMost(clock, usualMs, inserted)) === 'done') return allowance.onTimelyArrival(bytes);
+  if ((await waitAtMost(clock, usualMs, inserted)) === 'done') {
+    allowance.onTimelyArrival(bytes);
+    return await inserted;
+  }
   // A timeout ends the session, which would lose the messages at QoS 0, including those that have arrived meanwhile.
   if (hasExtraTime || allowance.carriesQos0) return await inserted;
   allowance.onTimeout(bytes);
@@ -190,7 +232,11 @@ async function sendRows(client: Client, text: string, rows: readonly Row[], timi
   );
 }
 
-function isAboutRow({ code = '', routine }: DatabaseError): boolean {
-  if (routine === NO_PARTITION || SERVER_ERRORS.test(code)) return false;
-  return ROW_ERRORS.test(code) || routine === RAISE || routine === ROW_SECURITY;
-}
+const isInvalidValue = ({ code = '', routine }: DatabaseError): boolean =>
+  VALUE_ERRORS.test(code) && routine !== NO_PARTITION && code !== SEQUENCE_EXHAUSTED;
+
+/** Whether a trigger or a policy refuses the row. They may refuse every row, so a run of these starts a hold. */
+const isRefusal = ({ code = '', routine }: DatabaseError): boolean =>
+  !SERVER_ERRORS.test(code) && (RAISED_ERRORS.test(code) || routine === RAISE || routine === ROW_SECURITY);
+
+const isInternal = ({ code = '', routine }: DatabaseError): boolean => INTERNAL_ERRORS.test(code) && routine !== RAISE;

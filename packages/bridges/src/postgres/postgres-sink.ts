@@ -3,7 +3,8 @@
 //   - Stream messages are written exactly once, because the transaction also stores a checkpoint. If the stored
 //     checkpoint is not the one that this sink last saw, the session ends. The next session resumes from the stored
 //     checkpoint.
-//   - Other messages are written at least once. A unique key on the table prevents duplicate rows.
+//   - Other messages are written at least once. A conflict on a key that has the message id is a repeat, which is
+//     skipped. Any other conflict rejects the row.
 //   - A failed row is rejected if the error concerns its values, or if a later row is accepted. Otherwise the table may
 //     be at fault, and the row is deferred. Dead letters are stored before the transaction commits.
 //
@@ -13,6 +14,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import {
+  commitTransaction,
+  DURABLE_COMMIT_SETTINGS,
+  UNCONFIRMED_COMMIT,
+} from '@robustmq/stdx/internal/postgres-commit';
 import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import { whyNotLoaded } from '@robustmq/stdx/missing-package';
 import type { Client } from 'pg';
@@ -26,6 +32,7 @@ import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions, createSocket } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
+import { quoted, TargetTable } from './target-table.js';
 
 /** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
@@ -38,7 +45,7 @@ const BATCH = 1000;
 /** Constraints are checked immediately, because a failure at COMMIT cannot be attributed to a row. */
 const begin = ({
   ssl,
-}: Client): string => `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SET CONSTRAINTS ALL IMMEDIATE;
+}: Client): string => `BEGIN ISOLATION LEVEL READ COMMITTED; ${DURABLE_COMMIT_SETTINGS}; SET CONSTRAINTS ALL IMMEDIATE;
   SET LOCAL lock_timeout = ${QUERY_TIMEOUT_MS / 2};
   SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX + (ssl ? TLS_RECORD_MS : 0)};`;
 const PACKAGE = { name: 'pg', range: '^8.11', neededBy: 'this bridge' };
@@ -68,11 +75,9 @@ export class PostgresSink implements Sink {
   readonly #options: PostgresOptions;
   readonly #clock: Clock;
   readonly #columns: ColumnMapping;
-  readonly #table: string;
-  readonly #columnList: string;
+  readonly #table: TargetTable;
   readonly #checkpoints: CheckpointTable;
   readonly #progress = new Map<string, Progress>();
-  readonly #insert: string;
   /** All checkpoints, as read by the current transaction. */
   #stored: ReadonlyMap<string, Checkpoint> = new Map();
   #client: Client | undefined;
@@ -82,28 +87,25 @@ export class PostgresSink implements Sink {
     this.#options = options;
     this.#clock = clock;
     this.#columns = new ColumnMapping(options.columns);
-    const path = options.table.split('.').map(quoted);
-    const columns = this.#columns.names.map(quoted).join(', ');
-    this.#table = path.join('.');
-    this.#columnList = columns;
-    this.#checkpoints = new CheckpointTable([...path.slice(0, -1), 'robustmq_places'].join('.'), {
-      schema: options.table.split('.').at(-2),
+    const schema = options.table.split('.').slice(0, -1);
+    this.#table = new TargetTable(options.table, this.#columns);
+    this.#checkpoints = new CheckpointTable([...schema.map(quoted), 'robustmq_places'].join('.'), {
+      schema: schema.at(-1),
       reader: options.reader,
     });
-    this.#insert = `INSERT INTO ${this.#table} (${columns})
-      SELECT ${columns} FROM json_populate_recordset(NULL::${this.#table}, $1::json)`;
+  }
+
+  get keepsIds(): boolean {
+    return this.#columns.idNames.length > 0;
   }
 
   /** Checks the tables and privileges without changing anything. Errors: UNREACHED. */
   async check(): Promise<string[]> {
     const client = await this.#connect();
     try {
-      await client.query(`SELECT ${this.#columnList} FROM ${this.#table} LIMIT 0`);
-      const { rows } = await client.query(`SELECT has_table_privilege($1, 'INSERT') AS may`, [this.#table]);
-      if (rows[0]?.may !== true)
-        throw new BridgeError('UNREACHED', `the user may not insert into ${this.#table}: GRANT INSERT, SELECT`);
+      await this.#table.check(client);
       await this.#checkpoints.exists(client);
-      return [`connected to the database, and ${this.#table} has all columns`];
+      return [`connected to the database, and ${this.#table.name} has all columns`];
     } finally {
       await client.end();
     }
@@ -112,11 +114,11 @@ export class PostgresSink implements Sink {
   /** Errors: UNREACHED. */
   async write(
     batch: readonly SinkMessage[],
-    { signal, allowance, storeRejected, mayCommit }: SinkWork,
+    { signal, allowance, storeRejected, mayCommit, onDuplicates }: SinkWork,
   ): Promise<Deferrals> {
     return await this.#withClient(signal, async (client) => {
       const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
-      const { streamRows, otherRows, unreadable } = this.#rowsOf(batch, await this.#columnTypes(client));
+      const { rows, unreadable } = this.#rowsOf(batch, await this.#table.columnTypes(client));
       await client.query(`${begin(client)} ${this.#checkpoints.lock(client, filters)}`);
       if (filters.size > 0) await this.#verify(client, filters);
       const isNew = (index: number) => !this.#has(at(batch, index));
@@ -124,18 +126,17 @@ export class PostgresSink implements Sink {
       const usualMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
       const hasExtraTime = allowance.isGranted;
       const inserter = new RowInserter(client, this.#table, { clock: this.#clock, usualMs, allowance, hasExtraTime });
-      await inserter.insert(
-        this.#insert,
-        streamRows.filter(({ index }) => isNew(index)),
-      );
-      await inserter.insert(`${this.#insert} ON CONFLICT DO NOTHING`, otherRows);
+      await inserter.insert(rows.filter(({ index }) => isNew(index)));
       const rejected = [...inserter.rejected].sort(([a], [b]) => a - b);
       const doubtful = rejected.find(([index, { isAboutRow }]) => !isAboutRow && index > inserter.lastInserted);
       const [end = batch.length, { reason = { why: '' } } = {}] = doubtful ?? [];
       const refused = [...unreadable, ...rejected.map(([index, { reason }]) => [index, reason] as const)];
       await storeRejected(new Map(refused.filter(([index]) => index < end && isNew(index))));
       if (mayCommit?.() === false) await client.query('ROLLBACK');
-      else await this.#commit(client, batch.slice(0, end));
+      else {
+        await this.#commit(client, batch.slice(0, end));
+        onDuplicates?.(inserter.duplicates);
+      }
       return new Map(batch.slice(end).map((_, after) => [end + after, { ...reason, cause: 'inconclusive' }]));
     });
   }
@@ -166,32 +167,18 @@ export class PostgresSink implements Sink {
     await client?.end();
   }
 
-  /** Returns the type OID of each column. It is not cached, because the table may be altered at any time. */
-  async #columnTypes(client: Client): Promise<number[]> {
-    // This needs no SELECT privilege. The cast to regclass gives a missing table its usual error.
-    const { fields } = await client.query(
-      `SELECT typed.* FROM (SELECT ${client.escapeLiteral(this.#table)}::regclass) AS found,
-        json_populate_recordset(NULL::${this.#table}, '[]') AS typed`,
-    );
-    return this.#columns.names.map((column) => fields.find(({ name }) => name === column)?.dataTypeID ?? 0);
-  }
-
   #rowsOf(batch: readonly SinkMessage[], types: readonly number[]) {
-    const streamRows: Row[] = [];
-    const otherRows: Row[] = [];
+    const rows: Row[] = [];
     const unreadable = new Map<number, Reason>();
     for (const [index, message] of batch.entries()) {
       try {
-        (message.offset === undefined ? otherRows : streamRows).push({
-          index,
-          json: this.#columns.rowOf(message, types),
-        });
+        rows.push({ index, json: this.#columns.rowOf(message, types) });
       } catch (error) {
         if (!(error instanceof RowConversionError)) throw error;
-        unreadable.set(index, { why: error.message });
+        unreadable.set(index, { why: error.message, isInvalid: true });
       }
     }
-    return { streamRows, otherRows, unreadable };
+    return { rows, unreadable };
   }
 
   #has(message: SinkMessage): boolean {
@@ -233,7 +220,8 @@ export class PostgresSink implements Sink {
       if (before?.last && before.last.shard !== shard) former.set(formerKey(filter, before.last.shard), before);
       moved.set(filter, checkpointAfter(message));
     }
-    await client.query(`${this.#checkpoints.store(client, new Map([...former, ...moved]))} COMMIT`);
+    const outcome = await commitTransaction(client, this.#checkpoints.store(client, new Map([...former, ...moved])));
+    if (outcome === 'unconfirmed') throw new BridgeError('UNREACHED', `${UNCONFIRMED_COMMIT}: the batch is resent`);
     for (const [filter, checkpoint] of moved) {
       const known = this.#progress.get(filter);
       const origin = known?.checkpoint ? known.origin : streamed.find((one) => one.filter === filter)?.offset;
@@ -295,5 +283,3 @@ export class PostgresSink implements Sink {
  * The checkpoint key for a stream that the filter used earlier. That stream's backlog may be redelivered after a crash.
  */
 const formerKey = (filter: string, shard: number): string => `$shard/${shard}/${filter}`;
-
-const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;

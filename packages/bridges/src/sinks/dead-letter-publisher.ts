@@ -2,6 +2,7 @@ import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { ClientConnection } from '../client/client-connection.js';
 import { type DeadLetter, toDeadLetter } from '../contract/dead-letter-format.js';
 import { BridgeError } from '../errors.js';
+import type { DeadLetterSpace } from '../queue/dead-letter-space.js';
 
 interface PendingAck {
   readonly resolve: (reasonCode: ReasonCode) => void;
@@ -23,21 +24,30 @@ export class DeadLetterPublisher {
   readonly #bridge: string;
   readonly #local: Pick<ClientConnection, 'publish'>;
   readonly #inFlight = new Map<number, PendingAck>();
+  readonly #space: DeadLetterSpace | undefined;
+  #admitting = 0;
   #lastId = 0;
   #closedBecause: BridgeError | undefined;
 
-  constructor(bridge: string, local: Pick<ClientConnection, 'publish'>) {
+  constructor(bridge: string, local: Pick<ClientConnection, 'publish'>, space?: DeadLetterSpace) {
+    this.#space = space;
     this.#bridge = bridge;
     this.#local = local;
   }
 
-  /** Whether acknowledgements from the local broker are outstanding. */
+  /** Whether acknowledgements from the local broker are outstanding, or about to be. */
   get hasPending(): boolean {
-    return this.#inFlight.size > 0;
+    return this.#inFlight.size + this.#admitting > 0;
   }
 
   /** Publishes dead letters and resolves with those that the local broker rejected. Errors: UNREACHED. */
   async store(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter>> {
+    this.#admitting++;
+    try {
+      if (this.#space !== undefined) await this.#space.admit(letters);
+    } finally {
+      this.#admitting--;
+    }
     const codes = await Promise.all(letters.map((letter) => this.#publish(letter)));
     const failed = codes.find((code) => RETRYABLE.has(code));
     if (failed !== undefined)

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { idempotencyKeyOf, isRefusedMessage } from '@robustmq/mqtt-broker/client/internal';
-import { refusedAtMsOf } from '../contract/dead-letter-format.js';
+import { formerIdOf, refusedAtMsOf } from '../contract/dead-letter-format.js';
 import type { SourceMessage } from './local-broker-reader.js';
 
 /**
@@ -10,18 +10,22 @@ import type { SourceMessage } from './local-broker-reader.js';
  * reports a failure of its own, and a target may remember its rejection of one that is resent.
  *
  * Other ids derive from the log position, because packet ids change after a restart. A QoS 0 message outside a stream
- * has no position, and is sent only once.
+ * has no position, and is sent in only one session. Its `sequence` there tells it from an equal one of the same
+ * millisecond.
  */
 export function messageIdOf(
   { message, publishedAtMs, position }: Pick<SourceMessage, 'message' | 'publishedAtMs' | 'position'>,
   clusterId: string,
+  sequence = 0,
 ): string {
   const { topicName, payload, properties } = message;
+  const formerId = formerIdOf(message);
+  if (formerId !== undefined) return formerId;
   const key = idempotencyKeyOf(properties);
   if (key !== undefined && refusedAtMsOf(message) === undefined && !isRefusedMessage(topicName))
     return digestOf(JSON.stringify([clusterId, topicName, key]), payload);
   if (position !== undefined) return `${clusterId}-${position}-${publishedAtMs.toString(36)}`;
-  return digestOf(`${clusterId} ${publishedAtMs} ${topicName}\0`, payload);
+  return digestOf(`${clusterId} ${publishedAtMs} ${message.qos === 0 ? `${sequence} ` : ''}${topicName}\0`, payload);
 }
 
 const digestOf = (prefix: string, payload: Buffer): string =>

@@ -11,6 +11,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import type { Deferral, Deferrals } from '../contract/sink-interface.js';
 import { CongestionWindow, type Flight, type Size } from './congestion-window.js';
@@ -36,12 +37,17 @@ export interface Retry<Item> {
 const BACKOFF_MS = { first: 100, longest: 10_000 } as const;
 /** After this many failed attempts (about 30 seconds), a later message overtakes a suspect. */
 const OVERTAKE_AFTER = 10;
-/** After this many consecutive failed batches the target is probably down, and all lanes share one retry interval. */
-const OUTAGE = { batches: 20, intervalMs: 250 } as const;
+/**
+ * After this many consecutive failed batches the target is probably down, and all lanes share one retry interval. Once
+ * this many lanes have failed too, so do the first attempts of the others, unless the messages may be at fault.
+ */
+const OUTAGE = { batches: 20, lanes: 1024, intervalMs: 250 } as const;
 /** A single larger message is sent in a batch of its own. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 /** An estimate of what is sent besides the payload, such as the id, the topic and the time. */
 const MESSAGE_OVERHEAD_BYTES = 256;
+/** A smaller message reaches the limit on messages before that on bytes. */
+const SLOT_BYTES = 1024;
 /** The queue is stalled after this many deferrals of one message, or consecutive signs of overload. */
 const STALLED_AFTER = 3;
 /** After this many pauses without a success, or after two that take this long, the limit may count messages. */
@@ -70,6 +76,8 @@ export class SendQueue<Item extends Queued> {
   bytes = 0;
   readonly #batchMax: number;
   readonly #inFlight = new Set<string>();
+  /** The number of queued messages in each lane. */
+  readonly #counts = new ChurnMap<string, number>();
   readonly #retries = new Map<string, Retry<Item>>();
   readonly #window = new CongestionWindow();
   readonly #flights = new Map<readonly Item[], Flight>();
@@ -90,6 +98,7 @@ export class SendQueue<Item extends Queued> {
   #items: Item[] = [];
   #consecutiveFailures = 0;
   #noRetryBeforeMs = 0;
+  #wasSuspect = false;
 
   constructor(batchMax: number) {
     this.#batchMax = batchMax;
@@ -103,6 +112,15 @@ export class SendQueue<Item extends Queued> {
     return this.#items;
   }
 
+  /** The lane whose messages take the most room. */
+  get largestLane(): string | undefined {
+    const sizes = new Map<string, number>();
+    for (const { lane, bytes } of this.#items) sizes.set(lane, (sizes.get(lane) ?? 0) + Math.max(bytes, SLOT_BYTES));
+    let largest: readonly [string, number] | undefined;
+    for (const entry of sizes) if (entry[1] > (largest?.[1] ?? 0)) largest = entry;
+    return largest?.[0];
+  }
+
   /** The retry state of the lane with the most failed attempts. */
   get worst(): Retry<Item> | undefined {
     let worst: Retry<Item> | undefined;
@@ -112,7 +130,7 @@ export class SendQueue<Item extends Queued> {
 
   /** The failure to report, if there is a lasting one or the target has requested a pause. */
   stall(nowMs: number): Stall<Item> | undefined {
-    const overload = this.#retries.size > 0 ? this.#overload : undefined;
+    const overload = this.#retries.size > 0 || this.isPaused(nowMs) ? this.#overload : undefined;
     if (overload && (overload.count >= STALLED_AFTER || nowMs < overload.untilMs)) return overload;
     const { worst } = this;
     return worst && worst.attempts >= STALLED_AFTER ? worst : undefined;
@@ -122,11 +140,16 @@ export class SendQueue<Item extends Queued> {
     return nowMs < this.#pacer.nextAtMs;
   }
 
+  #isOutagePause(nowMs: number): boolean {
+    return nowMs < this.#noRetryBeforeMs && this.#retries.size >= OUTAGE.lanes && !this.#wasSuspect;
+  }
+
   /** When to call take() again after an empty batch; Infinity if only a response or a new message can help. */
   nextTakeMs(nowMs: number): number {
     let nextMs = Number.POSITIVE_INFINITY;
     if (this.#items.length === 0) return nextMs;
     if (this.isPaused(nowMs)) return this.#pacer.nextAtMs;
+    if (this.#isOutagePause(nowMs)) return this.#noRetryBeforeMs;
     const { overdueAtMs } = this.#window;
     const room = this.#room(nowMs);
     if (room.large === 0 && overdueAtMs > nowMs) nextMs = overdueAtMs;
@@ -136,6 +159,7 @@ export class SendQueue<Item extends Queued> {
 
   add(item: Item): void {
     this.#items.push(item);
+    this.#counts.set(item.lane, (this.#counts.get(item.lane) ?? 0) + 1);
     this.bytes += item.bytes;
   }
 
@@ -146,14 +170,26 @@ export class SendQueue<Item extends Queued> {
     this.#items.sort((a, b) => a.sequence - b.sequence);
   }
 
-  /** Removes the matching messages. */
+  /** Removes the matching messages. A lane's backoff passes to its next message, because the target still fails. */
   removeIf(matches: (item: Item) => boolean): void {
+    const headless = new Map<string, Retry<Item>>();
     this.#items = this.#items.filter((item) => {
-      if (!matches(item)) return true;
-      this.bytes -= item.bytes;
-      if (this.#retries.get(item.lane)?.item === item) this.#retries.delete(item.lane);
-      return false;
+      const { lane } = item;
+      const isRemoved = matches(item);
+      const retry = (isRemoved ? this.#retries : headless).get(lane);
+      if (isRemoved) this.#uncount(item);
+      if (isRemoved && retry?.item === item && this.#retries.delete(lane)) headless.set(lane, retry);
+      if (!isRemoved && retry !== undefined && headless.delete(lane))
+        this.#retries.set(lane, { ...retry, item, failures: 0, step: 'retry' });
+      return !isRemoved;
     });
+  }
+
+  #uncount({ lane, bytes }: Item): void {
+    const count = (this.#counts.get(lane) ?? 0) - 1;
+    if (count === 0) this.#counts.delete(lane);
+    else this.#counts.set(lane, count);
+    this.bytes -= bytes;
   }
 
   retryNow(): void {
@@ -171,9 +207,9 @@ export class SendQueue<Item extends Queued> {
     const size = batch.reduce((sum, item) => sum + this.#sizeOf(item), 0);
     this.#flights.set(batch, this.#window.start(batch.length, size, batch.some(isLarge) ? 'large' : 'small', nowMs));
     this.#pacer.onStart(nowMs);
-    for (const { lane, bytes } of batch) {
-      this.#inFlight.add(lane);
-      this.bytes -= bytes;
+    for (const item of batch) {
+      this.#inFlight.add(item.lane);
+      this.#uncount(item);
     }
     if (this.#consecutiveFailures >= OUTAGE.batches) this.#noRetryBeforeMs = nowMs + OUTAGE.intervalMs;
     return batch;
@@ -260,6 +296,7 @@ export class SendQueue<Item extends Queued> {
       if (deferral === undefined) this.#onSuccess(item);
       else {
         failed.add(lane);
+        this.#wasSuspect = deferral.isSuspect === true;
         this.#onFailure(item, deferral, { nowMs, isExcused: this.#excused.has(batch) });
       }
     }
@@ -268,10 +305,12 @@ export class SendQueue<Item extends Queued> {
 
   /** Removes a batch, which is in queue order and usually at the head of the queue. */
   #remove(batch: readonly Item[]): void {
-    const head = this.#items.splice(0, this.#items.indexOf(at(batch, batch.length - 1)) + 1);
-    if (head.length === batch.length) return;
-    const taken = new Set(batch);
-    this.#items = head.filter((item) => !taken.has(item)).concat(this.#items);
+    const items = this.#items;
+    let kept = items.indexOf(at(batch, 0));
+    for (let index = kept, taken = 0; taken < batch.length; index++)
+      if (items[index] === batch[taken]) taken++;
+      else items[kept++] = at(items, index);
+    items.splice(kept, batch.length);
   }
 
   /** The window cannot limit a message that the sink has buffered, and learns nothing from its success. */
@@ -294,7 +333,7 @@ export class SendQueue<Item extends Queued> {
 
   #choose(nowMs: number): readonly Item[] {
     const room = this.#room(nowMs);
-    if (this.isPaused(nowMs) || room.small === 0) return [];
+    if (this.isPaused(nowMs) || this.#isOutagePause(nowMs) || room.small === 0) return [];
     // After a failure, the other lanes go first. Otherwise slow retries could occupy a small window for ever.
     // But a retry gets the request after the first pause, which may be the only one that a rate limit allows.
     const isFirstPause = this.#overload?.count === 1 && this.#overload.deferral.cause === 'throttled';
@@ -322,12 +361,17 @@ export class SendQueue<Item extends Queued> {
     const batch: Item[] = [];
     let bytes = 0;
     let used = 0;
-    const waiting = new Set<string>();
+    const waiting = new Set(this.#inFlight);
+    for (const [lane, retry] of this.#retries) if (!mayRetry(retry)) waiting.add(lane);
+    // The search ends with the last message that may be sent, so that a lane's backlog is not read for nothing.
+    let left = this.#items.length;
+    for (const lane of waiting) left -= this.#counts.get(lane) ?? 0;
     for (const item of this.#items) {
-      if (this.#inFlight.has(item.lane) || waiting.has(item.lane)) continue;
+      if (left <= 0) break;
+      if (waiting.has(item.lane)) continue;
+      left--;
       const retry = this.#retries.get(item.lane);
       if (retry !== undefined) {
-        if (!mayRetry(retry)) continue;
         const isAlone = retry.deferral.isSuspect === true && retry.attempts > 1;
         if (isAlone && batch.length > 0) continue;
         if (isAlone) return this.#alone(item, retry);

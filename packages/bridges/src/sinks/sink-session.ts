@@ -3,22 +3,26 @@
 //   - A message is acknowledged to the local broker after the target has stored it. A rejected message is acknowledged
 //     after it is stored as a dead letter. Deferred messages are retried within the session; see send-queue.ts.
 //   - An exception does not count as a rejection. It ends the session, and the next session resends the messages.
-//   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts.
+//   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts. An invalid
+//     value is never held.
+//   - A message that expires or passes `max_age` while it waits is discarded, and recorded.
 
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
 import { ageOf, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
-import type { BridgeStats, Stall } from '../contract/bridge-stats.js';
-import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
+import type { BridgeStats, OnDiscarded, Stall } from '../contract/bridge-stats.js';
+import { type DeadLetter, formerIdOf, formerReasonOf, refusedAtMsOf } from '../contract/dead-letter-format.js';
+import { dueMsOf, isExpired } from '../contract/message-expiry.js';
 import type { Reason } from '../contract/reason.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
 import type { Routed, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
+import type { DeadLetterSpace } from '../queue/dead-letter-space.js';
 import type { LocalSessionDeps } from '../queue/local-session.js';
 import type { Queue } from '../queue/queue-preparation.js';
-import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
+import { type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
 import type { WasRouted } from '../queue/replaced-routes.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
 import { LocalBrokerReader, type SourceMessage } from './local-broker-reader.js';
@@ -37,12 +41,13 @@ export interface SinkSessionOptions {
 export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly stats: BridgeStats;
   readonly history: RejectionHistory;
+  readonly deadLetterSpace?: DeadLetterSpace;
   readonly allowance: TransferAllowance;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   /** Receives the reasons that may quote a message or a secret; see Reason. */
   readonly onAnswer: (topicName: string, unredacted: string) => void;
-  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
+  readonly onDiscarded: OnDiscarded;
   /** Called when a message is held, or has been deferred several times. */
   readonly onStalled: (why: string) => void;
   readonly sink: Sink;
@@ -50,18 +55,29 @@ export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
 
 /** The limit on queued messages, excluding in-flight batches. It is the only bound on QoS 0 messages. */
 const QUEUED_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
+/** Held messages beyond a minimal window count against QUEUED_MAX. */
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** The minimum in-flight window for the local broker, unless the sink specifies its own. */
 const WINDOW_MIN = 1024;
+/** A queue with this share of its limits is full, although acknowledgements keep making room. */
+const FULL_SHARE = 0.9;
+const NEVER = Number.POSITIVE_INFINITY;
+/** The least time between two searches of the queue for expired messages. */
+const EXPIRY_INTERVAL_MS = 100;
 const PROBE_MS = 10_000;
 /** The grace period for in-flight batches when the session closes. */
 const LAST_BATCH_MS = 5_000;
 
-/** A queued message and the packet that delivered it. */
-interface QueuedMessage extends Queued {
+/** A message and the packet that delivered it. */
+interface Delivery {
   readonly packet: PublishPacket;
   readonly source: SourceMessage;
+}
+
+interface QueuedMessage extends Queued, Delivery {
   readonly message: SinkMessage;
+  /** When it is no longer sent, on the monotonic clock. */
+  readonly dueMs: number;
 }
 
 export class SinkSession {
@@ -78,8 +94,9 @@ export class SinkSession {
   readonly #hold: RejectionHold<QueuedMessage>;
   readonly #inFlight = new Set<Promise<void>>();
   #sequence = 0;
-  /** Whether the target has paused the queue, whose messages may expire meanwhile. */
-  #isThrottled = false;
+  readonly #minimalWindow: number;
+  /** When to search the queue for expired messages. */
+  #nextDueMs = NEVER;
   #probeAtMs: number;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
   #closedBecause: BridgeError | undefined;
@@ -91,7 +108,8 @@ export class SinkSession {
     this.#options = options;
     this.#deps = deps;
     this.#queue = new SendQueue(deps.sink.batchMax);
-    const window = deps.sink.window ?? Math.max(2 * deps.sink.batchMax, WINDOW_MIN);
+    this.#minimalWindow = Math.max(2 * deps.sink.batchMax, WINDOW_MIN);
+    const window = deps.sink.window ?? this.#minimalWindow;
     this.#hold = new RejectionHold(window, deps.history, deps.clock);
     this.#probeAtMs = deps.sink.probe ? deps.clock.now() + PROBE_MS : Number.POSITIVE_INFINITY;
     this.ended = new Promise((resolve) => {
@@ -130,6 +148,14 @@ export class SinkSession {
     return { kind: 'waiting', untilMs, why: `${deferral.why}; ${describe(item.message)} is retried` };
   }
 
+  /** The topic that fills the queue while requests for other topics could be sent. */
+  get busyTopic(): string | undefined {
+    const { length, bytes } = this.#queue;
+    const isFull = length >= FULL_SHARE * this.#hold.window || bytes >= FULL_SHARE * QUEUED_MAX.bytes;
+    const { concurrency = 1 } = this.#deps.sink;
+    return isFull && concurrency > 1 && this.#inFlight.size < concurrency ? this.#queue.largestLane : undefined;
+  }
+
   retryNow(): void {
     this.#queue.retryNow();
     this.#hold.retryNow();
@@ -161,7 +187,7 @@ export class SinkSession {
       },
     );
     this.#source = source;
-    this.#deadLetters = new DeadLetterPublisher(name, source.connection);
+    this.#deadLetters = new DeadLetterPublisher(name, source.connection, this.#deps.deadLetterSpace);
     for (const packet of this.#early) this.#enqueue(packet);
     this.#early = [];
   }
@@ -178,51 +204,85 @@ export class SinkSession {
       return;
     }
     const { out, clusterId } = this.#options;
-    const { stats, sink, allowance } = this.#deps;
+    const { clock, stats, sink, allowance } = this.#deps;
     const source = this.#source.read(packet);
     const routed = out.find(packet.topicName);
-    const isTooOld = source && this.#isTooOld(source);
-    if (isTooOld) stats.tooOld++;
-    if (isTooOld && packet.qos > 0) this.#deps.onDiscarded('tooOld', 1);
-    const why = routed === undefined && !isTooOld ? out.rejectionReason(packet) : undefined;
-    if (source !== undefined && why !== undefined) {
-      this.#rejectUnrouted(packet, source, why).catch((error: unknown) => this.close(errorMessage(error)));
+    if (source === undefined) {
+      this.#acknowledge(packet);
       return;
     }
-    const isExcluded = source !== undefined && routed === undefined && !isTooOld && packet.qos > 0;
-    if (isExcluded && this.#options.wasRouted?.(packet.topicName, source.publishedAtMs))
-      this.#deps.onDiscarded('excluded', 1);
-    if (source === undefined || routed === undefined || isTooOld) {
-      this.#acknowledge(packet);
+    const dueMs = this.#dueMsOf(source);
+    if (dueMs !== NEVER && clock.now() >= dueMs) {
+      this.#expire({ packet, source });
+      return;
+    }
+    if (routed === undefined) {
+      this.#handleUnrouted(packet, source);
       return;
     }
     if (packet.dup) stats.repeated++;
     if (packet.qos === 0) allowance.carriesQos0 = true;
-    const message = new RoutedMessage(source, routed, clusterId);
+    const sequence = this.#sequence++;
+    const message = new RoutedMessage(source, routed, clusterId, sequence);
     const lane = sink.concurrency === undefined ? '' : packet.topicName;
-    const item = { packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length };
+    const item = { packet, source, message, lane, sequence, bytes: packet.payload.length, dueMs };
+    this.#watchExpiry(item);
     if (!this.#hold.intercept(item)) this.#queue.add(item);
     if (this.#isFull && !this.#deadLetters?.hasPending) this.#source.connection.pause();
     this.#wake();
   }
 
-  async #rejectUnrouted(packet: PublishPacket, { message, publishedAtMs }: SourceMessage, why: string): Promise<void> {
-    await this.#deadLetters?.store([{ packet: message, why, publishedAtMs }]);
-    this.#deps.stats.refused++;
-    this.#deps.onRejected(message.topicName, why);
-    this.#acknowledge(packet);
+  #handleUnrouted(packet: PublishPacket, source: SourceMessage): void {
+    const { out, wasRouted } = this.#options;
+    const why = out.rejectionReason(packet);
+    if (why === undefined) {
+      if (packet.qos > 0 && wasRouted?.(packet.topicName, source.publishedAtMs)) this.#deps.onDiscarded('excluded', 1);
+      this.#acknowledge(packet);
+    } else
+      this.#storeUnsent({ packet, source }, why, () => {
+        this.#deps.stats.refused++;
+        this.#deps.onRejected(packet.topicName, why);
+      });
   }
 
-  #isTooOld({ publishedAtMs }: SourceMessage): boolean {
+  /** Stores a message that the target has not seen as a dead letter, and acknowledges it. */
+  #storeUnsent({ packet, source }: Delivery, why: string, onStored?: () => void): void {
+    const { message, publishedAtMs } = source;
+    this.#store([{ packet: message, why, publishedAtMs, messageId: formerIdOf(message) }]).then(
+      () => {
+        onStored?.();
+        this.#acknowledge(packet);
+      },
+      (error: unknown) => this.close(errorMessage(error)),
+    );
+  }
+
+  /** When a message expires or passes `max_age`, on the monotonic clock. */
+  #dueMsOf({ message, publishedAtMs }: SourceMessage): number {
     const { maxAgeMs } = this.#options;
-    return maxAgeMs !== undefined && ageOf(this.#deps.clock, publishedAtMs) > maxAgeMs;
+    const { clock } = this.#deps;
+    if (maxAgeMs === undefined || Number.isNaN(publishedAtMs)) return dueMsOf(message);
+    return Math.min(dueMsOf(message), clock.now() + maxAgeMs + 1 - ageOf(clock, publishedAtMs));
+  }
+
+  /** Discards a message that is past its time. An expired dead letter that is being resent remains a dead letter. */
+  #expire({ packet, source }: Delivery): void {
+    const { clock, stats, onDiscarded } = this.#deps;
+    const why = isExpired(source.message, clock) ? 'expired' : 'tooOld';
+    const formerReason = why === 'expired' ? formerReasonOf(source.message) : undefined;
+    if (formerReason !== undefined) this.#storeUnsent({ packet, source }, formerReason);
+    else {
+      stats[why]++;
+      if (packet.qos > 0) onDiscarded(why, 1);
+      this.#acknowledge(packet);
+    }
   }
 
   get #isFull(): boolean {
     return (
       this.#queue.length > QUEUED_MAX.messages ||
       this.#queue.bytes > QUEUED_MAX.bytes ||
-      this.#hold.bytes > HELD_BYTES_MAX
+      this.#hold.bytes > (this.#hold.size > this.#minimalWindow ? QUEUED_MAX.bytes : HELD_BYTES_MAX)
     );
   }
 
@@ -247,12 +307,8 @@ export class SinkSession {
     const { clock, sink } = this.#deps;
     const nowMs = clock.now();
     if (nowMs >= this.#hold.nextRetryMs) this.#requeue(this.#hold.takeRetries());
-    this.#wakeAt(this.#hold.nextRetryMs);
-    if (this.#isThrottled && !this.#queue.isPaused(nowMs)) {
-      this.#isThrottled = false;
-      const expired = this.#discardExpired(this.#queue.items);
-      this.#queue.removeIf((item) => expired.has(item));
-    }
+    if (nowMs >= this.#nextDueMs) this.#removeExpired(nowMs);
+    this.#wakeAt(Math.min(this.#hold.nextRetryMs, this.#nextDueMs));
     while (this.#inFlight.size < (sink.concurrency ?? 1)) {
       const batch = this.#queue.take(nowMs);
       if (batch.length > 0) this.#track(this.#write(batch));
@@ -306,16 +362,22 @@ export class SinkSession {
     const storeRejected = async (reasons: ReadonlyMap<number, Reason>, deferredCount = 0) => {
       this.#reportAnswers(batch, reasons);
       for (const index of reasons.keys()) rejected.add(index);
-      if (reasons.size > 0 && reasons.size + deferredCount === batch.length) {
-        const why = `the target rejects every message: ${reasons.get(batch.findLastIndex((_, index) => reasons.has(index)))?.why}`;
-        const items = batch.filter((_, index) => reasons.has(index));
+      const doubtful = [...reasons].filter(([, { isInvalid }]) => !isInvalid).sort(([a], [b]) => a - b);
+      if (doubtful.length > 0 && reasons.size + deferredCount === batch.length) {
+        const why = `the target rejects every message: ${doubtful.at(-1)?.[1].why}`;
+        const items = doubtful.map(([index]) => at(batch, index));
         if (hold.onRejected(items, why) === 'hold') isHeld = true;
       }
       // No window bounds QoS 0 messages, and the broker does not keep them.
-      await store([...reasons].filter(([index]) => !isHeld || at(batch, index).packet.qos === 0));
+      await store(
+        [...reasons].filter(([index, { isInvalid }]) => !isHeld || isInvalid || at(batch, index).packet.qos === 0),
+      );
     };
     const messages = batch.map(({ message }) => message);
-    const work = { signal: this.#stop.signal, allowance, storeRejected, mayCommit: () => !isHeld };
+    const onDuplicates = (count: number) => {
+      stats.duplicates += count;
+    };
+    const work = { signal: this.#stop.signal, allowance, storeRejected, mayCommit: () => !isHeld, onDuplicates };
     const deferrals = new Map<number, Deferral>((await sink.write(messages, work)) ?? []);
     this.#reportAnswers(batch, deferrals);
     this.#queue.onResult(batch, deferrals, clock.now());
@@ -340,14 +402,7 @@ export class SinkSession {
     if (hold.topicCount > heldTopics) this.#queue.removeIf((item) => hold.intercept(item));
     const stalled = (deferrals.size > 0 || (isHeld && !wasHolding)) && this.stalled;
     if (stalled) onStalled(stalled.why);
-    // Suspects must not fill the window, because other topics could pass them.
-    const mayBePassed = stalled && sink.concurrency !== undefined && this.#queue.worst?.deferral.isSuspect;
-    if (mayBePassed && this.#queue.length > WINDOW_MIN / 2) enlargeWindow(this.#deps.history, this.#queue.items, clock);
-    // If a deferred message has expired, close the session, because the sink may still hold the message. The next
-    // session discards it.
-    for (const [index, { why, cause }] of deferrals)
-      if (cause === 'throttled') this.#isThrottled = true;
-      else if (this.#isTooOld(at(batch, index).source)) this.close(why);
+    for (const index of deferrals.keys()) this.#watchExpiry(at(batch, index));
   }
 
   /** One answer may apply to a whole batch, so each is reported once. */
@@ -360,19 +415,27 @@ export class SinkSession {
     }
   }
 
-  /** Queues messages that were held, unless they have expired meanwhile. */
+  /** Queues messages that were held. */
   #requeue(items: readonly QueuedMessage[]): void {
-    if (items.length === 0) return;
-    const expired = this.#discardExpired(items);
-    this.#queue.restore(items.filter((item) => !expired.has(item)));
+    for (const item of items) this.#watchExpiry(item);
+    this.#queue.restore(items);
   }
 
-  #discardExpired(items: readonly QueuedMessage[]): ReadonlySet<QueuedMessage> {
-    const expired = new Set(items.filter(({ source }) => this.#isTooOld(source)));
-    this.#deps.stats.tooOld += expired.size;
-    this.#deps.onDiscarded('tooOld', expired.size);
-    for (const item of expired) this.#finish(item);
-    return expired;
+  #watchExpiry({ dueMs }: QueuedMessage): void {
+    if (dueMs < this.#nextDueMs) this.#nextDueMs = dueMs;
+  }
+
+  #removeExpired(nowMs: number): void {
+    const expired = this.#queue.items.filter(({ dueMs }) => nowMs >= dueMs);
+    this.#queue.removeIf(({ dueMs }) => nowMs >= dueMs);
+    this.#nextDueMs = NEVER;
+    for (const item of this.#queue.items) this.#watchExpiry(item);
+    this.#nextDueMs = Math.max(this.#nextDueMs, nowMs + EXPIRY_INTERVAL_MS);
+    this.#deps.sink.forget?.(expired.map(({ message }) => message));
+    for (const item of expired) {
+      this.#hold.forget(item);
+      this.#expire(item);
+    }
   }
 
   #finish(item: QueuedMessage): void {
@@ -383,19 +446,27 @@ export class SinkSession {
   async #storeRejected(batch: readonly QueuedMessage[], reasons: ReadonlyMap<number, Reason>): Promise<void> {
     if (reasons.size === 0) return;
     const letters = new Map<DeadLetter, Reason>();
-    for (const [index, { source }] of batch.entries()) {
+    for (const [index, { source, message }] of batch.entries()) {
       const reason = reasons.get(index);
       if (reason === undefined) continue;
       const { message: packet, publishedAtMs } = source;
-      letters.set({ packet, why: reason.unredacted ?? reason.why, publishedAtMs }, reason);
+      const messageId = this.#deps.sink.keepsIds ? message.id : undefined;
+      letters.set({ packet, why: reason.unredacted ?? reason.why, publishedAtMs, messageId }, reason);
     }
-    this.#source?.connection.resume(); // the acknowledgements arrive on this connection
-    const lost = await this.#deadLetters?.store([...letters.keys()]);
-    this.#deps.onDiscarded('noDeadLetter', lost?.size ?? 0);
+    const lost = await this.#store([...letters.keys()]);
     for (const [letter, { why }] of letters) {
       const end = lost?.has(letter) ? '; it cannot be stored as a dead letter either, and is lost' : '';
       this.#deps.onRejected(letter.packet.topicName, `${why}${end}`);
     }
+  }
+
+  /** Resolves with the dead letters that could not be stored. Errors: UNREACHED. */
+  async #store(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter> | undefined> {
+    const storing = this.#deadLetters?.store(letters);
+    this.#source?.connection.resume(); // the acknowledgements arrive on this connection
+    const lost = await storing;
+    this.#deps.onDiscarded('noDeadLetter', lost?.size ?? 0);
+    return lost;
   }
 
   #acknowledge({ qos, packetId }: PublishPacket): void {
@@ -422,8 +493,9 @@ class RoutedMessage implements SinkMessage {
   readonly isRepeated: boolean;
   readonly #from: SourceMessage;
   readonly #clusterId: string;
+  readonly #sequence: number;
 
-  constructor(from: SourceMessage, { topic, wildcards }: Routed, clusterId: string) {
+  constructor(from: SourceMessage, { topic, wildcards }: Routed, clusterId: string, sequence: number) {
     const { message, publishedAtMs, filter, offset } = from;
     this.filter = filter;
     this.topic = topic;
@@ -439,9 +511,10 @@ class RoutedMessage implements SinkMessage {
     this.isRepeated = message.dup;
     this.#from = from;
     this.#clusterId = clusterId;
+    this.#sequence = sequence;
   }
 
   get id(): string {
-    return messageIdOf(this.#from, this.#clusterId);
+    return messageIdOf(this.#from, this.#clusterId, this.#sequence);
   }
 }

@@ -22,6 +22,9 @@ type Format = 'application/json' | 'text/plain' | 'application/octet-stream';
 /** A multiple of 3, so that base64 chunks have no padding. */
 const CHUNK_BYTES = 48 * 1024;
 
+/** What a header cannot carry, the escape character itself, and the outer spaces, which HTTP trims. */
+const AMBIGUOUS_IN_TOPIC = /[^ -~]+|%|^ | $/gu;
+
 /** Builds a request with the payload as its body and the message metadata in headers. */
 export async function singleRequest(message: SinkMessage, clock: Clock): Promise<WebhookRequest> {
   const { id, topic, payload, publishedAtMs, properties } = message;
@@ -29,7 +32,7 @@ export async function singleRequest(message: SinkMessage, clock: Clock): Promise
     'content-type': headerOf(properties.contentType ?? (await formatsOf([message], clock)).join()),
     'content-length': payload.length,
     'idempotency-key': `"${id}"`, // a String of RFC 8941
-    'mqtt-topic': headerOf(topic),
+    'mqtt-topic': topic.replace(AMBIGUOUS_IN_TOPIC, encodeURIComponent),
     'mqtt-time': new Date(publishedAtMs).toISOString(),
   };
   return { headers, body: () => [payload] };

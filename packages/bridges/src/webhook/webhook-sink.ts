@@ -33,6 +33,8 @@ const TOO_MANY_REQUESTS = 429;
 const REMOTE_TIMEOUT = { statuses: new Set([408, 504]), msMin: 1000 } as const;
 const TRANSIENT = new Set([408, 425]);
 const CONFLICT = 409;
+/** A topic has one request at a time, so the other topics are found only by reading past its backlog. */
+const WINDOW = 16_384;
 
 export interface WebhookOptions extends TlsFiles {
   /** An http or https URL. Credentials in it are sent as Basic authentication. */
@@ -96,6 +98,10 @@ export class WebhookSink implements Sink {
 
   get concurrency(): number | undefined {
     return this.#options.concurrency > 1 ? this.#options.concurrency : undefined;
+  }
+
+  get window(): number | undefined {
+    return this.#options.concurrency > 1 ? Math.max(WINDOW, 2 * this.#options.batch) : undefined;
   }
 
   /**

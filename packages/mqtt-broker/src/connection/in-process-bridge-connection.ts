@@ -1,11 +1,13 @@
 // The in-process connection between a bridge and its own broker. A bridge is an ordinary client with a persistent
 // session, except that it skips authentication and is exempt from the limits and rules for external clients.
 
+import type { Clock } from '@robustmq/stdx/clock';
 import { type Authorizer, bridgeAuthorizer, protectPresence } from '../access/authorizer.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { StreamControl } from '../engine/contract/engine-contract.js';
 import { MqttError } from '../protocol/errors.js';
+import { expiryNow } from '../protocol/outgoing-message.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
@@ -18,6 +20,8 @@ import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.j
 const PUBLISHED_AT = 'published-at';
 /** User property with the log position. It distinguishes identical messages published in the same millisecond. */
 const STORED_AT = 'stored-at';
+/** User property with the deadline of a message that expires. Unlike its interval, that stays true in a buffer. */
+const EXPIRES_AT = 'expires-at';
 
 /** Bridges may have more messages in flight than other clients, which high-latency connections need. */
 const RECEIVE_MAXIMUM = 65_535;
@@ -32,7 +36,7 @@ export interface LinkOptions {
   /**
    * Whether to append the user properties `stored-at` and `published-at` to each message. `stored-at` distinguishes
    * identical messages. `published-at` gives the publish time, which matters because a backlog can arrive hours late.
-   * Default: true. Turning this off reduces the cost per message.
+   * `expires-at` follows if the message expires. Default: true. Turning this off reduces the cost per message.
    */
   readonly publishedAt?: boolean;
   /** Whether QoS 1 and 2 messages stay queued, for a connection that only changes subscriptions. Default: false. */
@@ -94,24 +98,34 @@ class BridgeHooks extends HookRunner {
   override readonly mayRedirect = false;
 }
 
-/** Adds the log position and the publish time to each delivered message. */
+/** Adds the log position, the publish time and the deadline to each delivered message. */
 class TimestampHooks extends BridgeHooks {
-  readonly #now: () => number;
+  readonly #clock: Clock;
   override readonly seesDeliver = true;
 
   constructor(deps: HookRunnerDeps) {
     super(deps);
-    this.#now = () => deps.clock.wallTime();
+    this.#clock = deps.clock;
   }
 
-  override maySend(client: Recipient, message: DeliveredMessage, context: DeliveryContext): boolean | DeliveryChange {
+  override maySend(
+    client: Recipient,
+    message: DeliveredMessage & { readonly expiresAtMs?: number | undefined },
+    context: DeliveryContext,
+  ): boolean | DeliveryChange {
     const answer = super.maySend(client, message, context);
     if (answer === false) return answer;
-    const publishedAt = String(message.publishedAtMs || this.#now());
+    const { publishedAtMs = 0, expiresAtMs } = message;
+    const publishedAt = String(publishedAtMs || this.#clock.wallTime());
     const { userProperties: given = [] } = message.properties ?? {};
     const { at } = context;
     const place = at === undefined ? [] : [[STORED_AT, `${at.shard}-${at.offset}`] as const];
     const userProperties = [...given, ...place, [PUBLISHED_AT, publishedAt] as const];
+    if (expiresAtMs !== undefined) {
+      const nowMs = this.#clock.wallTime();
+      const leftMs = expiresAtMs - expiryNow(this.#clock, { publishedAtMs: publishedAtMs || nowMs, expiresAtMs });
+      userProperties.push([EXPIRES_AT, String(Math.ceil(nowMs + Math.max(0, leftMs)))]);
+    }
     return { ...(answer === true ? {} : answer), properties: { ...message.properties, userProperties } };
   }
 }

@@ -1,0 +1,83 @@
+// Keeps a bridge from evicting dead letters. At its size limit, their stream deletes its oldest messages, whereas the
+// bridge's own messages are safe while they stay queued.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { DeadLetter } from '../contract/dead-letter-format.js';
+import { BridgeError } from '../errors.js';
+
+interface StreamSize {
+  readonly name: string;
+  readonly state: string;
+  readonly topicFilter: string;
+  /** 0 if unlimited. */
+  readonly retentionBytes: number;
+  readonly logStart: number;
+  readonly messages: number;
+  /** An estimate from samples. */
+  readonly bytes: number | undefined;
+}
+
+export interface DeadLetterSpaceDeps {
+  /** Errors: StorageError. */
+  readonly streams: () => Promise<readonly StreamSize[]>;
+  readonly clock: Clock;
+}
+
+/** The rest allows for the error of the estimate, and for other writers. */
+const USABLE_SHARE = 0.9;
+/** What a dead letter adds to its message and reason, and what storage adds to a record. */
+const OVERHEAD_BYTES = { letter: 128, record: 32 } as const;
+const MEASURE_INTERVAL_MS = 1000;
+
+export class DeadLetterSpace {
+  readonly #deps: DeadLetterSpaceDeps;
+  #stream: StreamSize | undefined;
+  /** Includes the dead letters admitted since the stream last shrank, which its sample may lack. */
+  #usedBytes = 0;
+  #measuring: Promise<void> = Promise.resolve();
+  #nextMeasureMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: DeadLetterSpaceDeps) {
+    this.#deps = deps;
+  }
+
+  /** Resolves if the dead letters may be stored. Errors: UNREACHED, StorageError. */
+  async admit(letters: readonly DeadLetter[]): Promise<void> {
+    if (this.#deps.clock.now() >= this.#nextMeasureMs) this.#measuring = this.#measure();
+    await this.#measuring;
+    const { name, retentionBytes = 0 } = this.#stream ?? {};
+    if (retentionBytes === 0) return;
+    const usedBytes = letters.reduce((sum, letter) => sum + bytesOf(letter), this.#usedBytes);
+    const isFirst = this.#usedBytes === 0 && letters.length === 1;
+    if (usedBytes <= USABLE_SHARE * retentionBytes || isFirst) this.#usedBytes = usedBytes;
+    else {
+      this.#nextMeasureMs = Number.NEGATIVE_INFINITY;
+      throw new BridgeError(
+        'UNREACHED',
+        `a rejected message stays queued, because its dead letter would evict older ones: raise or remove streams.${name}.max_size`,
+      );
+    }
+  }
+
+  async #measure(): Promise<void> {
+    const { clock, streams } = this.#deps;
+    this.#nextMeasureMs = clock.now() + MEASURE_INTERVAL_MS;
+    const stream = (await streams()).find((one) => one.state === 'active' && one.topicFilter === '$refused/#');
+    const { bytes = 0, messages = 0, logStart } = stream ?? {};
+    const knownBytes = logStart === this.#stream?.logStart && messages > 0 ? this.#usedBytes : 0;
+    this.#usedBytes = Math.max(knownBytes, bytes + messages * OVERHEAD_BYTES.record);
+    this.#stream = stream;
+  }
+}
+
+function bytesOf({ packet: { topicName, payload, properties }, why }: DeadLetter): number {
+  const { userProperties = [], correlationData } = properties ?? {};
+  const text = [topicName, why, ...userProperties.flat()].join('');
+  return (
+    Buffer.byteLength(text) +
+    payload.length +
+    (correlationData?.length ?? 0) +
+    OVERHEAD_BYTES.letter +
+    OVERHEAD_BYTES.record
+  );
+}
