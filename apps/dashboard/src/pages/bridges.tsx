@@ -59,10 +59,11 @@ const NoBridge = (): JSX.Element => (
 );
 
 function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
-  const { status, retryInMs = 0, lastError } = bridge;
+  const { status, retryInMs = 0, lastError, heldMessages = 0, busyTopic } = bridge;
   const counts = [
     ['Waiting at QoS 0', bridge.waitingQos0Messages],
     ['Dropped at QoS 0', bridge.droppedQos0MessagesSinceStart],
+    ['Repeats skipped', bridge.duplicateMessagesSinceStart],
     ['Dropped as loops', bridge.loopedMessagesSinceStart],
     ['Expired', bridge.expiredMessagesSinceStart],
     ['Skipped retained topics', bridge.skippedRetainedTopicCount],
@@ -76,6 +77,16 @@ function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
       {lastError !== undefined && (
         <div class="dim">
           <bdi>{lastError}</bdi>
+        </div>
+      )}
+      {heldMessages > 0 && (
+        <div class="dim">
+          Held: {formatInteger(heldMessages)}. <code>bridges reject {bridge.name}</code> makes them dead letters.
+        </div>
+      )}
+      {busyTopic !== undefined && (
+        <div class="dim">
+          Other topics wait behind <bdi>{busyTopic}</bdi>
         </div>
       )}
       {counts.map(

@@ -40,9 +40,12 @@ export const bridgeCommands: readonly AdminCommand[] = [
     typed: 'bridges resend <name>',
     about: 'resend the dead letters of a bridge to its target',
     args: NAME_ARG,
+    flags: { 'include-expired': { type: 'boolean', describe: 'also send the messages that have expired' } },
     examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
-    run: async ({ name }, { client, report }) =>
-      report(await client.call((await operations()).resendDeadLetters, { name })),
+    run: async ({ name, 'include-expired': includeExpired }, { client, report }) =>
+      report(
+        await client.call((await operations()).resendDeadLetters, { name, ...(includeExpired && { includeExpired }) }),
+      ),
   }),
   serverCommand({
     typed: 'bridges deliver <name>',

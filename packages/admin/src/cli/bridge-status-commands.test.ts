@@ -27,6 +27,14 @@ it('names bridges that no node runs, as on a partitioned node', () => {
   expect(allBridges({ answers: [] }, [])).toEqual([]);
 });
 
+it('names the command that ends a hold, a busy topic, and skipped repeats', () => {
+  const erp = { name: 'erp', state: 'held', nextMs: 2000, why: 'status 400', behindMs: 0, refused: 20 } as const;
+  const more = { heldMessages: 9, busyTopic: 'a/door', duplicateMessagesSinceStart: 4 };
+  const [row] = allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [{ ...erp, ...more }] }] }, []);
+  expect(row).toMatchObject(more);
+  expect(row?.say).toMatch(/wait behind "a\/door" {2}4 repeats skipped {2}status 400 {2}9 held: `bridges reject erp`/);
+});
+
 it('shows what a target lacks besides the queue', () => {
   const shortfall = {
     waitingQos0Messages: 5,

@@ -29,6 +29,9 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   rejectedMessagesSinceStart: bridge.refused,
   waitingQos0Messages: bridge.waitingQos0Messages,
   droppedQos0MessagesSinceStart: bridge.droppedQos0MessagesSinceStart,
+  heldMessages: bridge.heldMessages,
+  busyTopic: bridge.busyTopic,
+  duplicateMessagesSinceStart: bridge.duplicateMessagesSinceStart,
   loopedMessagesSinceStart: bridge.loopedMessagesSinceStart,
   expiredMessagesSinceStart: bridge.expiredMessagesSinceStart,
   skippedRetainedTopicCount: bridge.skippedRetainedTopicCount,
@@ -91,19 +94,47 @@ export const resendDeadLetters = defineOperation({
   path: '/bridges/{name}/resend',
   role: 'operate',
   needs: 'cluster',
-  input: OfBridge,
+  input: OfBridge.extend({
+    includeExpired: z.boolean().optional().describe('Whether messages that have expired are sent too. Default: false.'),
+  }),
   run: async (input, context) => {
-    const { letters = 0, unrouted = 0, hasMore } = await queryOwner({ name: input.name, resend: true }, context);
+    const { letters = 0, unrouted = 0, expired = 0, hasMore } = await queryOwner({ ...input, resend: true }, context);
     const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter')}`;
-    const done =
+    const sentences = [
       letters === 0 && !hasMore
         ? `${input.name} has no dead letters to resend.`
-        : `${input.name} resends ${count}; \`bridges list\` shows the progress.`;
+        : `${input.name} resends ${count}; \`bridges list\` shows the progress.`,
+      ...(unrouted === 0 ? [] : [`Not sent, because out has no route for their topics: ${unrouted}.`]),
+      ...(expired === 0
+        ? []
+        : [`Not sent, because they have expired: ${expired}. \`--include-expired\` sends them too.`]),
+    ];
+    return { message: sentences.join(' ') };
+  },
+  audit: (input) =>
+    `resent the dead letters of the bridge ${input.name}${input.includeExpired ? ', including expired ones' : ''}`,
+});
+
+export const rejectHeldMessages = defineOperation({
+  summary: 'Ends the hold of a bridge by turning its held messages into dead letters',
+  method: 'POST',
+  path: '/bridges/{name}/reject',
+  role: 'operate',
+  needs: 'cluster',
+  input: OfBridge,
+  run: async (input, context) => {
+    const { node, held } = await queryOwner({ name: input.name, resend: false, reject: true }, context);
+    if (held === undefined)
+      throw unavailable(
+        `Node ${node}, which runs ${input.name}, is too old to end a hold.`,
+        'Upgrade that node first.',
+      );
+    if (held === 0) return { message: `${input.name} holds no messages.` };
     return {
-      message: unrouted === 0 ? done : `${done} Not sent, because out has no route for their topics: ${unrouted}.`,
+      message: `${input.name} sends ${plural(held, 'held message')} once more, and stores those that the target rejects as dead letters; \`bridges list\` shows the result.`,
     };
   },
-  audit: (input) => `resent the dead letters of the bridge ${input.name}`,
+  audit: (input) => `rejected the held messages of the bridge ${input.name}`,
 });
 
 async function queryOwner(request: Input<'retry bridge'>, { cluster }: Context<'cluster'>) {

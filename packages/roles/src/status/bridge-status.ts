@@ -19,6 +19,9 @@ export interface BridgeReport {
   /** This field and the following ones are missing in the reports of earlier releases. */
   readonly waitingQos0Messages?: number | undefined;
   readonly droppedQos0MessagesSinceStart?: number | undefined;
+  readonly heldMessages?: number | undefined;
+  readonly busyTopic?: string | undefined;
+  readonly duplicateMessagesSinceStart?: number | undefined;
   readonly loopedMessagesSinceStart?: number | undefined;
   readonly expiredMessagesSinceStart?: number | undefined;
   readonly skippedRetainedTopicCount?: number | undefined;
@@ -38,7 +41,8 @@ export async function bridgeReports(
   bridges: readonly Bridge[],
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<BridgeReport[]> {
-  const reports = bridges.map(async ({ name, state, stats, refusal, shortfall }): Promise<BridgeReport[]> => {
+  const reports = bridges.map(async (bridge): Promise<BridgeReport[]> => {
+    const { name, state, stats, refusal, shortfall, heldMessages, busyTopic } = bridge;
     if (state.kind === 'elsewhere') return [];
     const { acknowledgedAtMs, refused } = stats;
     const failed = 'why' in state ? { nextMs: Math.max(0, state.untilMs - clock.now()), why: state.why } : {};
@@ -54,6 +58,9 @@ export async function bridgeReports(
         refused,
         waitingQos0Messages: shortfall?.waitingQos0Messages,
         droppedQos0MessagesSinceStart: shortfall?.droppedQos0Messages,
+        heldMessages,
+        busyTopic,
+        duplicateMessagesSinceStart: stats.duplicates,
         loopedMessagesSinceStart: stats.looped,
         expiredMessagesSinceStart: stats.expired + stats.tooOld,
         skippedRetainedTopicCount: shortfall?.skippedRetainedTopics.length,
@@ -75,7 +82,7 @@ export async function lagMsOf(
 
 /** Formats a bridge report as one line. */
 export function describeBridge(
-  { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused, ...shortfall }: BridgeReport,
+  { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused, heldMessages = 0, ...shortfall }: BridgeReport,
   node: number | undefined,
 ): string {
   const next = `retry in ${formatDuration(nextMs)}`;
@@ -87,6 +94,7 @@ export function describeBridge(
     ...(refused === 0 ? [] : [`${refused} rejected`]),
     ...describeShortfall(shortfall),
     ...(why === undefined ? [] : [why]),
+    ...(heldMessages === 0 ? [] : [`${heldMessages} held: \`bridges reject ${name}\` makes them dead letters`]),
     ...(acknowledgedMs === undefined ? [] : [`last acknowledged ${formatDuration(acknowledgedMs)} ago`]),
   ].join('  ');
 }
@@ -94,6 +102,8 @@ export function describeBridge(
 function describeShortfall({
   waitingQos0Messages: waiting = 0,
   droppedQos0MessagesSinceStart: dropped = 0,
+  busyTopic,
+  duplicateMessagesSinceStart: duplicates = 0,
   loopedMessagesSinceStart: looped = 0,
   expiredMessagesSinceStart: expired = 0,
   skippedRetainedTopicCount: skipped = 0,
@@ -103,6 +113,8 @@ function describeShortfall({
   return [
     ...(waiting === 0 ? [] : [`${waiting} waiting at QoS 0`]),
     ...(dropped === 0 ? [] : [`${dropped} dropped at QoS 0`]),
+    ...(busyTopic === undefined ? [] : [`other topics wait behind ${JSON.stringify(busyTopic)}`]),
+    ...(duplicates === 0 ? [] : [`${duplicates} ${duplicates === 1 ? 'repeat' : 'repeats'} skipped`]),
     ...(looped === 0 ? [] : [`${looped} dropped as ${looped === 1 ? 'a loop' : 'loops'}`]),
     ...(expired === 0 ? [] : [`${expired} expired`]),
     ...(skipped === 0

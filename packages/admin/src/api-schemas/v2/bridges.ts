@@ -13,6 +13,18 @@ export const BRIDGE_SHORTFALL = {
     .number()
     .optional()
     .describe('The QoS 0 messages that were dropped because the target was too slow, since the node started.'),
+  heldMessages: z
+    .number()
+    .optional()
+    .describe('The messages that are held because the target rejects them all. `reject` makes them dead letters.'),
+  busyTopic: z
+    .string()
+    .optional()
+    .describe('The topic whose backlog fills the memory of a webhook bridge, so that other topics wait.'),
+  duplicateMessagesSinceStart: z
+    .number()
+    .optional()
+    .describe('The messages that PostgreSQL already had under their id, since the node started.'),
   loopedMessagesSinceStart: z
     .number()
     .optional()
