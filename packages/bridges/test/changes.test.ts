@@ -28,7 +28,8 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     for (let n = 20; n < 30; n++) await edge.publish('s/a/1', n);
     await edge.restartWith(after, 'kill');
     expect(await edge.drain()).toEqual(numbered('s/a/1', 0, 30));
-    expect((await edge.subscriptionsOf())?.sort()).toEqual(after.out.map((filter) => `${filter} active`));
+    const parts = after.out.includes('#') ? ['s/#'] : [];
+    expect((await edge.subscriptionsOf())?.sort()).toEqual([...after.out, ...parts].map((one) => `${one} active`));
   });
 
   it('is recorded as discarded if a new exclusion skips it, unlike later messages', async () => {

@@ -3,10 +3,12 @@
 import type { TestClient } from '@robustmq/mqtt-broker/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { type Checkpoint, checkpointAfter, resumeOffset } from '../src/contract/stream-checkpoint.js';
 import { BridgeError, prepareQueues, type Sink } from '../src/index.js';
 import { TwoBrokers, taken } from './two-brokers.js';
 
-export type Target = 'broker' | 'sink';
+/** A `database` is a sink that commits checkpoints with its rows. */
+export type Target = 'broker' | 'sink' | 'database';
 
 export interface EdgeConfig {
   readonly name?: string;
@@ -16,6 +18,8 @@ export interface EdgeConfig {
 
 export class ChangingEdge implements AsyncDisposable {
   readonly two: TwoBrokers;
+  /** Those of a database, by filter. */
+  readonly checkpoints = new Map<string, Checkpoint>();
   readonly #target: Target;
   readonly #engine: { streams: readonly string[] };
   readonly #reader: TestClient;
@@ -30,12 +34,17 @@ export class ChangingEdge implements AsyncDisposable {
   }
 
   /** The target is offline at first. */
-  static async start(target: Target, config: EdgeConfig): Promise<ChangingEdge> {
+  static async start(
+    target: Target,
+    config: EdgeConfig,
+    { olderBrokers = [] as number[] } = {},
+  ): Promise<ChangingEdge> {
     const engine = { streams: config.streams ?? [], inflightMax: 8 };
     const two = await TwoBrokers.start({ edge: { engine } });
     const reader = await two.cloud.connect({ keepAlive: 0 });
     await reader.subscribe('#', { qos: 0 });
     two.isLineUp = false;
+    two.olderBrokers = olderBrokers;
     const edge = new ChangingEdge(two, target, engine, reader);
     await edge.#startBridge(config);
     return edge;
@@ -59,6 +68,11 @@ export class ChangingEdge implements AsyncDisposable {
     for (let ms = 0; ms < startMs; ms += 100) await this.two.advance(100);
     await restarted;
     await this.#startBridge(config);
+  }
+
+  setOnline(isOnline: boolean): void {
+    this.two.isLineUp = isOnline;
+    if (!isOnline) this.two.cut();
   }
 
   /** Brings the target online, and waits until all messages have arrived. */
@@ -93,8 +107,14 @@ export class ChangingEdge implements AsyncDisposable {
     const write: Sink['write'] = async (batch) => {
       await check();
       this.#arrived.push(...batch.map(({ topic, payload }) => `${topic} ${payload}`));
+      for (const one of batch) if (one.offset !== undefined) this.checkpoints.set(one.filter, checkpointAfter(one));
     };
-    return { batchMax: 3, check, write, close: async () => {} };
+    const resume: Sink['resumeOffset'] = async (filter, read) => {
+      const checkpoint = this.checkpoints.get(filter);
+      return checkpoint && read && (await resumeOffset(checkpoint, { filter, read }));
+    };
+    const sink = { batchMax: 3, check, write, close: async () => {} };
+    return this.#target === 'database' ? { ...sink, resumeOffset: resume } : sink;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

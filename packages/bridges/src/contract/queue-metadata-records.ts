@@ -11,8 +11,10 @@ export interface QueueRecord {
   readonly previous: readonly string[];
   /** The routes before each change that involved an exclusion, oldest first. Earlier releases omit them. */
   readonly replaced?: readonly { readonly out: readonly string[]; readonly untilMs: number }[] | undefined;
-  /** Oldest first. */
+  /** The sources (queue/queue-sources.ts): the replays, and then the plain subscriptions, each oldest first. */
   readonly filters: readonly QueuedFilter[];
+  /** Set while plain subscriptions leave messages to replays. Earlier releases drop it. */
+  readonly isSplit?: true | undefined;
   /** `filters` and the removed filters that share messages with others, oldest first. Earlier releases omit it. */
   readonly history?: readonly FilterSpan[] | undefined;
   /** The filters to which the session is being subscribed. Their streams must not change meanwhile. */

@@ -11,8 +11,9 @@ import { presetViolation } from '../contract/cloud-broker-limits.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
 import { BridgeError } from '../errors.js';
 import { clientIdOf, connectLocal, type LocalSessionDeps } from '../queue/local-session.js';
-import { isStray, type Queue } from '../queue/queue-preparation.js';
+import type { Queue } from '../queue/queue-preparation.js';
 import { minimumWindow } from '../queue/rejection-hold.js';
+import { SourceSelector } from '../queue/source-selector.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
 import type { Dial } from './dial-socket.js';
@@ -135,13 +136,16 @@ export class MqttSession {
     const remoteWindow =
       this.#maximumQoS(remote.connack) === 0 ? preset.window : Math.min(receiveMaximum, preset.window);
     const window = Math.max(remoteWindow, minimumWindow(this.#deps.history, this.#deps.clock));
+    const sources = new SourceSelector(queue);
     const local = await connectLocal(
       { name: queue.name, window, publishedAt: needsPublishedAt(this.#options) },
       {
         ...this.#deps,
         events: {
           onPublish: (packet) => {
-            if (!isStray(queue, packet)) this.#send(packet);
+            const selected = sources.select(packet);
+            if (selected !== undefined) this.#send(selected.packet);
+            else if (packet.qos > 0) this.#withRelay((relay) => relay.skipCopy(packet.packetId));
           },
           onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onLocalAck(packetId, reasonCode)),
           onClosed: (why) => this.#end(why),
@@ -188,7 +192,7 @@ export class MqttSession {
     const { signal } = this.#stop;
     if (queue.name !== name)
       history.retained.record = NOTHING_SYNCED; // an assigned queue has stale states
-    else if (queue.active.length > 0) {
+    else if (queue.filters.length > 0) {
       const restores = protocolVersion === '3.1.1' && hasBridgeFlag && this.#twoWay.length > 0;
       const deps = {
         clock,
@@ -202,11 +206,7 @@ export class MqttSession {
         history: history.retained,
         mayRestore: restores ? (topicName: string) => this.#isMirrored(topicName) : undefined,
       };
-      this.#sync = new RetainedSync(
-        name,
-        queue.active.map(({ filter }) => filter),
-        deps,
-      );
+      this.#sync = new RetainedSync(name, queue.filters, deps);
       const fetchRemote = isCleanSession && this.#twoWay.length > 0 ? () => subscriptions.refresh() : undefined;
       await this.#sync.catchUp(relay, connack, fetchRemote);
       this.#sync.follow(relay).catch((error: unknown) => this.close(errorMessage(error)));

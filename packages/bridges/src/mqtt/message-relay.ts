@@ -259,6 +259,11 @@ export class MessageRelay {
     }
   }
 
+  /** Acknowledges a copy of a message that another subscription delivers too. */
+  skipCopy(packetId: number): void {
+    this.#acks.add(packetId);
+  }
+
   #block(item: Outbound): void {
     const { qos0 } = this.#deps;
     if (item.source === 'sync') {
@@ -417,8 +422,7 @@ export class MessageRelay {
     const { pathId, sendsPublishedAt } = this.#options;
     if (packet.properties === undefined) return this.#pathOnly;
     const { message, publishedAtMs } = this.#withoutTime(packet);
-    const plain = withoutIdentifiers(message);
-    const dated = sendsPublishedAt ? withPublishedAt(plain, publishedAtMs) : plain;
+    const dated = sendsPublishedAt ? withPublishedAt(message, publishedAtMs) : message;
     return (pathId === undefined ? dated : withProperty(dated, BRIDGE_PATH, pathId)).properties;
   }
 

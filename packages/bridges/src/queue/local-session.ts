@@ -1,6 +1,6 @@
 // The persistent session of a bridge on the local broker, which serves as its queue. It has these subscriptions:
 //
-//   $replay/latest,acknowledged/<filter>    an `out` filter within one stream; QoS 0 messages are queued too
+//   $replay/latest,acknowledged/<filter>    an `out` filter, or its part, within one stream; QoS 0 is queued too
 //   <filter>                                any other `out` filter
 //   $replay/range-…,acknowledged/<filter>   the backlog of a stream filter that was removed from the configuration
 //   <filter> at QoS 0                       the backlog of any other removed filter [MQTT-3.8.4-4]
@@ -8,6 +8,7 @@
 
 import type { Duplex } from 'node:stream';
 import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
+import type { BridgeSources } from '@robustmq/mqtt-broker/client/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
 import {
@@ -33,8 +34,10 @@ export interface LocalBroker {
     filter: string,
     options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now'; readonly include: 'active' },
   ): AsyncIterable<StreamEntry>;
+  /** Returns the other brokers that lack a feature. */
+  nodesWithout(feature: 'bridgeSources'): readonly number[];
   readonly admin: {
-    readonly bridges: BridgeSessions;
+    readonly bridges: BridgeSessions & BridgeSources;
     disconnectClient(clientId: string, what: 'session'): Promise<unknown>;
   };
 }

@@ -2,12 +2,14 @@
 // bridge. That bridge then drains the assigned queue before its own.
 
 import { isDeepStrictEqual } from 'node:util';
-import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import { type BridgeSubscription, covers } from '@robustmq/mqtt-broker/client';
+import { type BridgeStreamPart, overlaps } from '@robustmq/mqtt-broker/client/internal';
 import type { QueuedFilter, QueueRecord } from '../contract/queue-metadata-records.js';
 import { ROUTES_MAX, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import { historyAfter, isAlike } from './filter-history.js';
 import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
+import { isReplay, isSplit, isUpgraded, sourcesOf } from './queue-sources.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
 import { replacedRoutes } from './replaced-routes.js';
 import { countDeadLetters, type DeadLetterResenderDeps, queueDeadLetters } from './resend-dead-letters.js';
@@ -23,7 +25,7 @@ export interface QueueOptions {
   readonly out: readonly string[];
   /** A hash of the target settings. */
   readonly target?: number | undefined;
-  /** Whether messages carry subscription identifiers. */
+  /** Whether the messages of plain subscriptions carry subscription identifiers. */
   readonly isIdentified: boolean;
 }
 
@@ -31,7 +33,9 @@ export interface QueueOptions {
 export interface Queue {
   /** The name of the bridge for which the queue was created. */
   readonly name: string;
-  /** Oldest first. */
+  /** The filters of the routes for which messages are queued. */
+  readonly filters: readonly string[];
+  /** In the order of QueueRecord.filters. */
   readonly active: readonly (QueuedFilter & { readonly topicFilter: string })[];
   /** Subscriptions of earlier configurations that still have a backlog. */
   readonly retired: readonly BridgeSubscription[];
@@ -61,11 +65,18 @@ export async function isPrepared(
   );
 }
 
-function hasCurrentStreams({ filters, pending = [] }: QueueRecord, { admin }: QueueDeps['broker']): boolean {
-  return [...filters, ...pending].every(({ filter, shard }) => admin.bridges.shardOf(filter) === shard);
+const isInItsStream = ({ filter, shard }: QueuedFilter, { admin }: QueueDeps['broker']): boolean =>
+  admin.bridges.shardOf(filter) === shard;
+
+function hasCurrentStreams(record: QueueRecord, broker: QueueDeps['broker']): boolean {
+  const { out, filters, pending = [] } = record;
+  if (![...filters, ...pending].every((one) => isInItsStream(one, broker))) return false;
+  const recorded = new Set(filters.map(({ filter }) => filter));
+  const wanted = sourcesOf(out, broker);
+  return wanted.every(({ filter }) => recorded.has(filter)) && isSplit(wanted, broker) === (record.isSplit === true);
 }
 
-/** Whether a filter has gained or lost its stream since the queue was prepared. Errors: MetaError. */
+/** Whether a filter has gained or lost a stream since the queue was prepared. Errors: MetaError. */
 export async function hasStreamChanged(name: string, { broker, records }: QueueDeps): Promise<boolean> {
   const record = await records.get(name);
   return record !== undefined && !hasCurrentStreams(record, broker);
@@ -76,10 +87,8 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const { name, out, target } = options;
   const { broker, records } = deps;
   let before = await records.get(name);
-  const wanted = TopicRoutes.of(out).filters.map((filter) => ({
-    filter,
-    shard: broker.admin.bridges.shardOf(filter),
-  }));
+  const wanted = sourcesOf(out, broker);
+  const isSplitNow = isSplit(wanted, broker);
   let found: readonly BridgeSubscription[] = [];
   const beforeChanges = async (subscriptions: readonly BridgeSubscription[]) => {
     found = subscriptions;
@@ -91,37 +100,48 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
     before = { out: [], previous: [], filters, ...(await records.get(name)), pending };
     await records.put(name, before);
     // A change that this broker has not seen by now will find the record, and wait.
-    if (!hasCurrentStreams({ ...before, filters: [] }, broker))
-      throw new BridgeError('UNREACHED', 'a stream is changing');
+    if (!pending.every((one) => isInItsStream(one, broker))) throw new BridgeError('UNREACHED', 'a stream is changing');
   };
   const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
-  // If the cursor is below `since`, lower `since` to the cursor. This happens only if the stream was truncated, for
-  // example because storage lost its newest records.
-  const older = (before?.filters ?? [])
-    .filter((one) => wanted.some(isAlike(one)))
-    .map((one) => ({
-      ...one,
-      since: one.since && Math.min(one.since, activeFor(all, one)?.replay?.cursor ?? one.since),
-    }));
+  const older = keptFilters(before?.filters ?? [], wanted, all);
   const newer = wanted
     .filter((one) => !older.some(isAlike(one)))
     .map((one) => ({ ...one, since: activeFor(all, one)?.replay?.cursor }));
   const retired = all.filter(({ state }) => state !== 'active');
   const earlier = isDeepStrictEqual(before?.out, out) ? [] : (before?.out ?? []);
   const previous = retired.length === 0 ? [] : [...new Set([...earlier, ...(before?.previous ?? [])])];
-  const filters = [...older, ...newer];
+  const filters = [...older, ...newer].sort((one, other) => Number(isReplay(other)) - Number(isReplay(one)));
   const record: QueueRecord = {
     out,
     target,
     previous: previous.slice(0, ROUTES_MAX),
     replaced: replacedRoutes(before, out, deps.clock.wallTime()),
     filters,
+    isSplit: isSplitNow || undefined,
     history: historyAfter(before, filters, { found, all }),
     resent: before?.resent,
   };
   if (JSON.stringify(record) !== JSON.stringify(before)) await records.put(name, record);
   const active = record.filters.map((one) => ({ ...one, topicFilter: activeFor(all, one)?.topicFilter ?? one.filter }));
-  return { name, active, retired, previous: record.previous, replaced: record.replaced, history: record.history };
+  const { replaced, history } = record;
+  return { name, filters: TopicRoutes.of(out).filters, active, retired, previous: record.previous, replaced, history };
+}
+
+function keptFilters(
+  before: readonly QueuedFilter[],
+  wanted: readonly QueuedFilter[],
+  all: readonly BridgeSubscription[],
+): QueuedFilter[] {
+  return before.flatMap((one, index) => {
+    if (!wanted.some(isAlike(one))) return [];
+    const cursor = activeFor(all, one)?.replay?.cursor;
+    // Release 0.14 lets an older plain subscription forward a replay's messages, so that its checkpoint stays behind.
+    const wasPassedOver = before
+      .slice(0, index)
+      .some((other) => !isReplay(other) && overlaps(other.filter, one.filter));
+    // The cursor is below `since` only if the stream was truncated, for example because storage lost its newest records.
+    return { ...one, since: wasPassedOver ? cursor : one.since && Math.min(one.since, cursor ?? one.since) };
+  });
 }
 
 async function subscribeTo(
@@ -129,16 +149,22 @@ async function subscribeTo(
   { name, isIdentified }: QueueOptions,
   { beforeChanges, ...deps }: QueueDeps & { beforeChanges(found: readonly BridgeSubscription[]): Promise<void> },
 ): Promise<readonly BridgeSubscription[]> {
-  const find = () => deps.broker.admin.bridges.subscriptionsOf(clientIdOf(name));
+  const { bridges } = deps.broker.admin;
+  const find = () => bridges.subscriptionsOf(clientIdOf(name));
+  const replays = wanted.flatMap(({ filter, shard }) => (shard === undefined ? [] : { filter, shard }));
+  const leaveToReplays = () => bridges.leaveToReplays(clientIdOf(name), isUpgraded(deps.broker) ? replays : []);
+  const leftUntil = (replay: BridgeStreamPart) => bridges.leftUntil(clientIdOf(name), replay);
   const known = await find();
   if (known !== undefined && changesOf(known, wanted) === undefined) {
     await beforeChanges(known);
+    await leaveToReplays();
     return known;
   }
   // While a filter changes its stream, two subscriptions match each message. One that is sent then would be repeated.
-  const isPaused = wanted.some(
-    (one) => !activeFor(known ?? [], one) && known?.some(({ filter }) => filter === one.filter),
-  );
+  const isMoving = (one: QueuedFilter) =>
+    !activeFor(known ?? [], one) && known?.some(({ filter }) => filter === one.filter);
+  const hasReplay = replays.length > 0 || known?.some(({ replay, state }) => replay && state === 'active') === true;
+  const isPaused = wanted.some(isMoving) || (wanted.length > 0 && hasReplay);
   const local = await connectLocal({ name, window: 1, publishedAt: false, isPaused }, { ...deps, events: IGNORED });
   const listSubscriptions = async () => (await find()) ?? [];
   try {
@@ -147,8 +173,11 @@ async function subscribeTo(
       local.assertOpen(); // if another node took the session, the result is empty and invalid
       if (round === 0) await beforeChanges(all);
       const changes = round < ROUNDS_MAX ? changesOf(all, wanted) : undefined;
-      if (changes === undefined) return all;
-      await applyChanges(changes, { local, listSubscriptions, isIdentified });
+      if (changes === undefined) {
+        await leaveToReplays();
+        return all;
+      }
+      await applyChanges(changes, { local, listSubscriptions, isIdentified, leaveToReplays, leftUntil });
     }
   } finally {
     local.close('the queue is prepared');
@@ -220,10 +249,4 @@ export function routesOf(out: TopicRoutes, { retired, previous }: Queue): TopicR
 export function filtersWithoutRoute(out: readonly string[], { retired, previous }: Queue): string[] {
   const known = [...TopicRoutes.of(out).filters, ...TopicRoutes.of(previous).filters, '$refused/#'];
   return retired.map(({ filter }) => filter).filter((filter) => !known.some((one) => covers(one, filter)));
-}
-
-/** Whether the message was delivered only because a retired subscription still matches new messages at QoS 0. */
-export function isStray({ active, retired }: Queue, { qos, topicName }: PublishPacket): boolean {
-  if (qos > 0 || retired.length === 0) return false;
-  return !active.some(({ filter, shard }) => shard === undefined && covers(filter, topicName));
 }

@@ -6,13 +6,14 @@
 //   - Each step is durable and idempotent. A crash between steps may cause duplicates, but no loss.
 
 import type { BridgeSubscription } from '@robustmq/mqtt-broker/client';
+import type { BridgeSources, BridgeStreamPart } from '@robustmq/mqtt-broker/client/internal';
 import type { ClientConnection } from '../client/client-connection.js';
 import type { QueuedFilter } from '../contract/queue-metadata-records.js';
 import { INBOUND_MARKER, replayFrom, subscribeLocal } from './local-session.js';
 
 export interface QueueChanges {
   readonly added: readonly QueuedFilter[];
-  /** Replay subscriptions created by an earlier version, which are not pinned to their stream. */
+  /** Replay subscriptions created by an earlier version, which lack an identifier or a pin to their stream. */
   readonly unpinned: readonly BridgeSubscription[];
   readonly retired: readonly BridgeSubscription[];
   readonly drained: readonly BridgeSubscription[];
@@ -42,7 +43,17 @@ export function changesOf(
 interface ChangeDeps {
   readonly local: ClientConnection;
   readonly listSubscriptions: () => Promise<readonly BridgeSubscription[]>;
+  /** Whether the messages of plain subscriptions carry identifiers. Those of replays always do. */
   readonly isIdentified: boolean;
+  /** These call BridgeSources for the session and its wanted replays. */
+  readonly leaveToReplays: () => ReturnType<BridgeSources['leaveToReplays']>;
+  readonly leftUntil: (replay: BridgeStreamPart) => number | undefined;
+}
+
+interface Succession {
+  readonly successors: readonly BridgeSubscription[];
+  /** The replays from which the plain subscriptions have just taken new messages back. */
+  readonly takenBack: Awaited<ReturnType<ChangeDeps['leaveToReplays']>>;
 }
 
 /**
@@ -53,9 +64,9 @@ export async function applyChanges(
   { added, unpinned, retired, drained }: QueueChanges,
   deps: ChangeDeps,
 ): Promise<void> {
-  const { local, listSubscriptions, isIdentified } = deps;
+  const { local, listSubscriptions, isIdentified, leaveToReplays } = deps;
   if (drained.length > 0) await local.unsubscribe(drained.map(({ topicFilter }) => topicFilter));
-  for (const { topicFilter } of unpinned) await subscribeLocal(local, { topicFilter, isIdentified });
+  for (const { topicFilter } of unpinned) await subscribeLocal(local, { topicFilter, isIdentified: true });
   // Add plain subscriptions first. A backlog ends where a new replay starts, so the plain subscriptions must already
   // exist to receive all later messages.
   const plain = added.filter(({ shard }) => shard === undefined);
@@ -65,27 +76,32 @@ export async function applyChanges(
   for (const { filter } of replays) {
     const topicFilter = replayFrom('latest', filter);
     const inOtherStream = retired.find((one) => one.topicFilter === topicFilter);
-    if (inOtherStream !== undefined && left.delete(inOtherStream)) await retire(local, inOtherStream, []);
-    await subscribeLocal(local, { topicFilter, isIdentified });
+    if (inOtherStream !== undefined && left.delete(inOtherStream))
+      await retire(inOtherStream, { successors: [], takenBack: await leaveToReplays() }, deps);
+    await subscribeLocal(local, { topicFilter, isIdentified: true });
   }
+  const takenBack = await leaveToReplays();
   const now = await listSubscriptions();
   const successors = added.flatMap((one) => activeFor(now, one) ?? []);
   for (const { topicFilter } of left) {
     const subscription = now.find((one) => one.topicFilter === topicFilter);
-    if (subscription !== undefined) await retire(local, subscription, successors);
+    if (subscription !== undefined) await retire(subscription, { successors, takenBack }, deps);
   }
 }
 
 async function retire(
-  local: ClientConnection,
   { topicFilter, filter, replay }: BridgeSubscription,
-  successors: readonly BridgeSubscription[],
+  { successors, takenBack }: Succession,
+  { local, leftUntil }: ChangeDeps,
 ): Promise<void> {
   if (replay === undefined) return await subscribeLocal(local, { topicFilter, qos: 0, isIdentified: true });
   const { shard, cursor, end } = replay;
   const starts = successors.flatMap((one) => (one.replay?.shard === shard ? one.replay.cursor : []));
   const plain = successors.find((one) => one.filter === filter && one.replay === undefined);
-  const until = starts.length === 0 ? (plain?.since?.get(shard) ?? end) : Math.max(...starts);
+  const handedOver = takenBack.find((one) => one.filter === filter && one.shard === shard)?.until;
+  const ends = starts.length === 0 ? [handedOver ?? plain?.since?.get(shard) ?? end] : starts;
+  // The plain subscriptions skip what they have left to this replay, also before an interrupted change.
+  const until = Math.max(...ends, leftUntil({ filter, shard }) ?? 0);
   if (cursor < until)
     await subscribeLocal(local, {
       topicFilter: replayFrom(`range-${shard}-${cursor}-${until}`, filter),

@@ -1,0 +1,37 @@
+// The sources of a queue: the filters to which its session subscribes for the configured routes.
+//
+//   - A filter within one stream is a replay of that stream.
+//   - Any other filter is a plain subscription. Its part in each stream that it overlaps is a replay too, and the plain
+//     subscription leaves those messages to it (mqtt-broker/src/sessions/state/replay-spans.ts).
+//
+// A broker below feature level 7 would send the messages of a part twice, so parts exist only while none is listed.
+
+import { covers } from '@robustmq/mqtt-broker/client';
+import { overlaps } from '@robustmq/mqtt-broker/client/internal';
+import type { QueuedFilter } from '../contract/queue-metadata-records.js';
+import { TopicRoutes } from '../contract/topic-routes.js';
+import type { LocalBroker } from './local-session.js';
+
+export const isReplay = ({ shard }: QueuedFilter): boolean => shard !== undefined;
+
+export const isUpgraded = (broker: LocalBroker): boolean => broker.nodesWithout('bridgeSources').length === 0;
+
+export function sourcesOf(out: readonly string[], broker: LocalBroker): QueuedFilter[] {
+  const { bridges } = broker.admin;
+  const whole = TopicRoutes.of(out).filters.map((filter) => ({ filter, shard: bridges.shardOf(filter) }));
+  const plain = isUpgraded(broker) ? whole.filter((one) => !isReplay(one)) : [];
+  const byStream = new Map<number, readonly string[]>();
+  for (const { filter, shard } of plain.flatMap((one) => bridges.partsOf(one.filter))) {
+    const others = byStream.get(shard) ?? [];
+    if ([...others, ...whole.filter(isReplay).map((one) => one.filter)].some((one) => covers(one, filter))) continue;
+    byStream.set(shard, [...others.filter((one) => !covers(filter, one)), filter]);
+  }
+  return [...whole, ...[...byStream].flatMap(([shard, filters]) => filters.map((filter) => ({ filter, shard })))];
+}
+
+/** Whether the plain subscriptions among the sources must leave messages to the replays. */
+export function isSplit(sources: readonly QueuedFilter[], broker: LocalBroker): boolean {
+  const replays = sources.filter(isReplay);
+  const isShared = (one: QueuedFilter) => !isReplay(one) && replays.some(({ filter }) => overlaps(filter, one.filter));
+  return isUpgraded(broker) && sources.some(isShared);
+}
