@@ -3,6 +3,7 @@
 // TOML table, such as one queue. This file has no side effects.
 
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
+import { abandonedInboundQueues } from './abandoned-inbound-queues.js';
 import { type ClassifiedChange, classifyChanges } from './changed-settings.js';
 import type { LoadedConfig } from './config/load-config.js';
 import { settingKey } from './config/setting-forms.js';
@@ -23,7 +24,10 @@ export function assessChanges(before: LoadedConfig, after: LoadedConfig, secrets
   const notable = changes.filter((one) => !one.row.harmless?.(one) || risksOf(one).length > 0);
   return {
     notable: [...new Set(notable.map(nameOf))],
-    risks: changes.flatMap((one) => risksOf(one).map((risk) => ({ risk, key: nameOf(one) }))),
+    risks: [
+      ...changes.flatMap((one) => risksOf(one).map((risk) => ({ risk, key: nameOf(one) }))),
+      ...abandonedInboundQueues(before.config, after.config).map((key) => ({ risk: 'deletes', key }) as const),
+    ],
     kept: changes.flatMap((one) => describeKept(one) ?? []),
   };
 }

@@ -1,5 +1,6 @@
 // The parts of the configuration that only the server needs.
 
+export { abandonedInboundQueues } from './abandoned-inbound-queues.js';
 // Finds the risks of changing the cluster settings.
 export { assessChanges } from './assess-changes.js';
 // classifyChanges() pairs each changed setting with its row of SETTING_TABLE. overriddenEdits() lists the operator's

@@ -310,7 +310,7 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'bridges.NAME.ca': onReload(BRIDGE_LOGIN),
   'bridges.NAME.cert': onReload(BRIDGE_LOGIN),
   'bridges.NAME.key': onReload(BRIDGE_LOGIN),
-  'bridges.NAME.client_id': onReload({ deletes: all(tableKept, hadInboundRoutes) }),
+  'bridges.NAME.client_id': onReload(), // abandoned-inbound-queues.ts has its risk
   'bridges.NAME.clean_session': onReload({ deletes: all(tableKept, hadInboundRoutes, ({ after }) => after === true) }),
   'bridges.NAME.max_qos': onReload({ deletes: all(tableKept, ({ after }) => after === 0) }),
   'bridges.NAME.out': onReload({ deletes: all(tableKept, advancesItem(EXCLUSION)) }),
