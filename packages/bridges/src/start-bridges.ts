@@ -18,6 +18,7 @@ import { BridgeError } from './errors.js';
 import { MqttSession } from './mqtt/bridge-session.js';
 import { checkConnection } from './mqtt/check-connection.js';
 import { defaultStateTopic, publishLocalState } from './mqtt/connection-state-topic.js';
+import type { SentValues } from './mqtt/crossed-values.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
 import { DisconnectDiagnosis } from './mqtt/disconnect-diagnosis.js';
 import type { RelayHistory } from './mqtt/message-relay.js';
@@ -252,6 +253,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const { localStateTopic } = options;
   const diagnosis = new DisconnectDiagnosis(clock, { isStateRetained: options.sendsRetained });
   const retained: RetainedHistory = { record: undefined, attempts: new RetainedAttempts() };
+  const sentValues: SentValues = new Map();
   const qos0 = new QoS0Budget();
   const allowance = new TransferAllowance();
   let history = { ...newHistory(), retained };
@@ -319,7 +321,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
       if (urls.every(isBrokerUrl))
         return await MqttSession.open(
           reading,
-          { ...session, onWarning, diagnosis, qos0, dial: deps.dial ?? dial },
+          { ...session, onWarning, diagnosis, qos0, sentValues, prng, dial: deps.dial ?? dial },
           signal,
         );
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });

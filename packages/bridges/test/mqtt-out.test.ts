@@ -23,6 +23,7 @@ describe('an outbound message', () => {
       userProperties: [
         ['unit', 'C'],
         ['bridge-path', 'edge'],
+        ['bridge-check', expect.any(String)],
       ],
     });
     expect([b?.topicName, b?.qos]).toEqual(['plant7/b', 0]);

@@ -178,3 +178,52 @@ it('QoS 0 that a full link drops is counted, and its retained value follows', as
   for (let second = 0; second < 5; second++) await two.advance(1000);
   expect(two.cloud.broker.admin.topic('up/state').retained).toBeDefined();
 });
+
+/** Starts a bridge whose socket is full while it sends a large message, which takes 30 s. Publishes the messages. */
+async function sendThroughSmallSocket(two: TwoBrokers, messages: readonly (readonly [Buffer | string, 0 | 1])[]) {
+  const connections: Duplex[] = [];
+  const dial = async () => {
+    const far = two.cloud.openStream();
+    const write = (chunk: Buffer, _: unknown, done: () => void): void => {
+      const rest = chunk.subarray(LARGE_BYTES / 30);
+      if (!near.destroyed) far.write(chunk.subarray(0, LARGE_BYTES / 30));
+      if (rest.length === 0) done();
+      else two.clock.setTimer(1000, () => write(rest, _, done));
+    };
+    const near = new Duplex({ read: () => {}, write });
+    far.on('data', (chunk: Buffer) => near.push(chunk));
+    connections.push(near);
+    return near;
+  };
+  await two.startBridge({ out: ['up/#'], keep_alive_seconds: 10 }, { dial });
+  for (const [payload, qos] of messages) {
+    await two.edge.broker.publish({ topicName: 'up/x', payload, qos });
+    await two.idle();
+  }
+  return connections;
+}
+
+const BEHIND_LARGE = [
+  [LARGE, 1],
+  ['alarm', 1],
+  ['first', 0],
+  ['second', 0],
+  ['third', 0],
+] as const;
+
+it('the first QoS 0 messages of a bridge arrive behind a large message that fills the socket', async () => {
+  await using two = await TwoBrokers.start();
+  const reader = await two.cloud.connect({ keepAlive: 0 });
+  await reader.subscribe('up/#');
+  const connections = await sendThroughSmallSocket(two, BEHIND_LARGE);
+  await two.advance(100_000);
+  expect([labelsAt(reader), connections.length]).toEqual([['large', 'alarm', 'first', 'second', 'third'], 1]);
+});
+
+it('QoS 0 messages that the bridge has not read when its connection ends count as dropped', async () => {
+  await using two = await TwoBrokers.start();
+  const [connection] = await sendThroughSmallSocket(two, BEHIND_LARGE);
+  connection?.destroy();
+  await two.idle();
+  expect(two.bridge.shortfall?.droppedQos0Messages).toBe(3);
+});

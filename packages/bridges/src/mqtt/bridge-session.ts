@@ -5,6 +5,7 @@
 import { type ConnackPacket, clusterNamedIn, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
+import type { Prng } from '@robustmq/stdx/prng';
 import type { ClientConnection } from '../client/client-connection.js';
 import type { Stall } from '../contract/bridge-stats.js';
 import { presetViolation } from '../contract/cloud-broker-limits.js';
@@ -16,18 +17,23 @@ import { minimumWindow } from '../queue/rejection-hold.js';
 import { SourceSelector } from '../queue/source-selector.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
+import { CrossedValues, type SentValues } from './crossed-values.js';
 import type { Dial } from './dial-socket.js';
 import { QOS_ADVICE, REJECTION_MS_MAX } from './disconnect-diagnosis.js';
 import { echoWarning } from './echo-warning.js';
 import { MessageRelay, type MessageRelayDeps, type MessageRelayOptions, needsPublishedAt } from './message-relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
-import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
+import { NOTHING_SYNCED, type RetainedHistory, RetainedSync, roundTrip } from './retained-sync.js';
 
 export type MqttSessionOptions = RemoteOptions & MessageRelayOptions & { readonly queue: Queue };
 
-export interface MqttSessionDeps extends Omit<MessageRelayDeps, 'onMisconfigured'>, Omit<LocalSessionDeps, 'events'> {
+export interface MqttSessionDeps
+  extends Omit<MessageRelayDeps, 'onMisconfigured' | 'crossed'>,
+    Omit<LocalSessionDeps, 'events'> {
   readonly records: QueueRecords;
   readonly history: MessageRelayDeps['history'] & { readonly retained: RetainedHistory };
+  readonly sentValues: SentValues;
+  readonly prng: Prng;
   readonly dial: Dial;
   /** Reports a problem with which the bridge keeps running. The same one may be reported repeatedly. */
   readonly onWarning: (warning: string) => void;
@@ -43,7 +49,9 @@ export class MqttSession {
   readonly #connections: ClientConnection[] = [];
   readonly #stop = new AbortController();
   #remote: ClientConnection | undefined;
+  #local: ClientConnection | undefined;
   #relay: MessageRelay | undefined;
+  #crossed: CrossedValues | undefined;
   #subscriptions: RemoteSubscriptions | undefined;
   #sync: RetainedSync | undefined;
   /** Events that arrive before both sides are subscribed, bounded by the in-flight windows and the QoS 0 budget. */
@@ -153,6 +161,7 @@ export class MqttSession {
       },
     );
     this.#add(local);
+    this.#local = local;
     const existing = (await this.#deps.broker.admin.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
     const filters = existing.map(({ filter }) => filter);
     const { connection, connack } = remote;
@@ -171,6 +180,7 @@ export class MqttSession {
     await subscriptions.open(isCleanSession ? 'clean' : connack.sessionPresent ? 'resumed' : 'new');
     const echo = echoWarning(this.#options, remote);
     if (echo !== undefined) onWarning(echo);
+    this.#crossed = this.#newCrossedValues(connection);
     const relay = this.#newRelay(local, remote, remoteWindow);
     Promise.all([this.#followUp(relay, subscriptions, remote), subscriptions.retryRefused()]).catch((error: unknown) =>
       this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
@@ -211,10 +221,30 @@ export class MqttSession {
       await this.#sync.catchUp(relay, connack, fetchRemote);
       this.#sync.follow(relay).catch((error: unknown) => this.close(errorMessage(error)));
       if (fetchRemote === undefined) await this.#sync.fetch(() => subscriptions.refresh());
+      this.#crossed?.follow(relay).catch((error: unknown) => this.close(errorMessage(error)));
       return await subscriptions.endRemoved();
     }
     await subscriptions.refresh();
     await subscriptions.endRemoved();
+  }
+
+  /** Without MQTT 5, a value that is sent back could echo. Without a persistent session, nothing remote is queued. */
+  #newCrossedValues(remote: ClientConnection): CrossedValues | undefined {
+    const { name, queue, isCleanSession } = this.#options;
+    if (remote.version !== 5 || isCleanSession || queue.name !== name || this.#twoWay.length === 0) return undefined;
+    const { clock, prng, broker, sentValues } = this.#deps;
+    const { signal } = this.#stop;
+    return new CrossedValues(sentValues, {
+      clock,
+      prng,
+      signal,
+      isMirrored: (topicName) => this.#isMirrored(topicName),
+      inboundValueOf: (topicName) => {
+        const value = broker.admin.bridges.retainedAt(topicName);
+        return value?.publisherId === clientIdOf(name) ? value : undefined;
+      },
+      roundTrip: () => roundTrip(remote, signal),
+    });
   }
 
   async #connectRemote(): Promise<RemoteConnection> {
@@ -254,14 +284,20 @@ export class MqttSession {
   }
 
   #send(packet: PublishPacket): void {
-    if (this.#closedBecause !== undefined) return;
-    if (this.#relay !== undefined) {
+    if (this.#closedBecause !== undefined) {
+      if (packet.qos === 0 && this.#options.out.find(packet.topicName) !== undefined) this.#onUnread();
+    } else if (this.#relay !== undefined) {
       if (packet.retain) this.#sync?.record(packet, 'out');
       this.#relay.send(packet);
     } else {
       const kept = this.#deps.qos0.admit(packet);
       if (kept !== undefined) this.#sendLater(kept);
     }
+  }
+
+  #onUnread(): void {
+    this.#deps.qos0.dropped++;
+    this.#deps.allowance.carriesQos0 = true;
   }
 
   #sendLater(packet: PublishPacket): void {
@@ -307,7 +343,11 @@ export class MqttSession {
       clusterId: clusterNamedIn(properties),
     } as const;
     const onMisconfigured = (why: string) => this.#end(new BridgeError('REFUSED', why));
-    return new MessageRelay(this.#options, { local, remote, limits }, { ...this.#deps, onMisconfigured });
+    return new MessageRelay(
+      this.#options,
+      { local, remote, limits },
+      { ...this.#deps, onMisconfigured, crossed: this.#crossed },
+    );
   }
 
   /** Does nothing if the state is not configured, or already published. */
@@ -356,7 +396,11 @@ export class MqttSession {
     this.#relay?.finish();
     this.#deps.qos0.dropWaiting();
     this.#publishDisconnected?.();
-    for (const connection of this.#connections) connection.close(why.message);
+    // The QoS 0 messages that wait in a paused connection are read first, so that they count as dropped.
+    const paused = this.#relay?.isLocalPaused ? this.#local : undefined;
+    paused?.resume();
+    paused?.ping(() => paused.close(why.message));
+    for (const connection of this.#connections) if (connection !== paused) connection.close(why.message);
     this.#onEnd?.(why);
   }
 }

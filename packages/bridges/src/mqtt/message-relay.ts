@@ -9,7 +9,6 @@
 //   - An error does not count as a rejection. Both connections close, and the messages are resent after the reconnect.
 
 import {
-  BRIDGE_PATH,
   PROPERTY_COUNT_MAX,
   type PublishPacket,
   ReasonCode,
@@ -17,6 +16,7 @@ import {
   type UnreadablePublish,
 } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
@@ -24,22 +24,28 @@ import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
 import type { BridgeStats, OnDiscarded, Stall } from '../contract/bridge-stats.js';
 import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js';
-import { type DeadLetter, INBOUND_REASON_PREFIX, toDeadLetter } from '../contract/dead-letter-format.js';
+import {
+  type DeadLetter,
+  formerReasonOf,
+  INBOUND_REASON_PREFIX,
+  toDeadLetter,
+} from '../contract/dead-letter-format.js';
+import { isExpired, secondsLeftOf, withExpiry } from '../contract/message-expiry.js';
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
 import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
 import type { WasRouted } from '../queue/replaced-routes.js';
+import { isLoop, type Path, pathOf, withPath } from './bridge-path.js';
+import type { CrossedValues } from './crossed-values.js';
 import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
 import type { PoisonDetector } from './poison-messages.js';
 import type { QoS0Budget } from './qos0-budget.js';
 import { UnconfirmedMessages } from './unconfirmed-messages.js';
 import {
-  hasPassed,
   propertyCountOf,
   type StrippedMessage,
   stripBrokerProperties,
   withAddedTime,
   withoutIdentifiers,
-  withProperty,
   withPublishedAt,
 } from './user-properties.js';
 
@@ -90,6 +96,8 @@ export interface MessageRelayDeps {
   readonly diagnosis: DisconnectDiagnosis;
   readonly qos0: QoS0Budget;
   readonly allowance: TransferAllowance;
+  /** Undefined unless retained values that cross are made equal. */
+  readonly crossed: CrossedValues | undefined;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   readonly onDiscarded: OnDiscarded;
@@ -110,6 +118,8 @@ const COLLECT_MS = 250;
 const PACKET_IDS = 65_534;
 /** A skipped message is retried after this much idle time. */
 const RETRY_MS = 10_000;
+/** How many bytes of messages the bridge reads behind an upload, in search of one at QoS 0. */
+const READ_AHEAD_BYTES = 16 * MiB;
 const TOPIC_BYTES_MAX = 65_535;
 /** How many bytes a bridge may add to a message. The broker allows for them; see in-process-bridge-connection.ts. */
 const ADDED_BYTES_MAX = 1024;
@@ -129,6 +139,7 @@ interface Outbound {
   readonly packet: PublishPacket;
   readonly sequence: number;
   readonly source: 'queue' | 'sync';
+  readonly path: Path;
   /** Whether the remote broker has accepted a later retained message on the topic. */
   isSuperseded?: boolean;
   /** Whether the message had the retain flag when it was last sent. */
@@ -153,6 +164,9 @@ export class MessageRelay {
   #sequence = 0;
   /** Messages that wait for a rate or window limit, or for poison message detection. */
   readonly #blocked: Outbound[] = [];
+  /** Their payload bytes. */
+  #blockedBytes = 0;
+  #isLocalPaused = false;
   /** The number of those that belong to the retained sync. */
   #blockedOfSync = 0;
   /** The number of messages sent in the current second, if the preset has a rate limit. */
@@ -163,8 +177,8 @@ export class MessageRelay {
   #bytesInFlight = 0;
   /** The number of poison messages that are being stored as dead letters. */
   #rejecting = 0;
-  /** The shared properties object for the common case of a message without properties. */
-  readonly #pathOnly: PublishPacket['properties'];
+  /** By direction, the ids that a message gets in its path, and those that show it to be a loop. */
+  readonly #ids: Readonly<Record<'out' | 'in', { readonly added: string[]; readonly looped: string[] }>>;
   /** Callbacks for acknowledgements from the local broker, by packet id. */
   readonly #localAcks = new ChurnMap<number, (reasonCode: ReasonCode) => void>();
   #lastId = 0;
@@ -182,10 +196,22 @@ export class MessageRelay {
     this.#acks = new AckPacer(sides.local, deps.clock);
     this.#remote = sides.remote;
     this.#limits = sides.limits;
-    const { pathId } = options;
-    this.#pathOnly = pathId === undefined ? undefined : { userProperties: [[BRIDGE_PATH, pathId]] };
+    const { pathId, name } = options;
+    const ifOn = (...ids: (string | undefined)[]) => (pathId === undefined ? [] : ids.flatMap((id) => id ?? []));
+    // Other bridges of this cluster must forward inbound messages, so those get a mark of this bridge. No Local normally
+    // keeps them from returning, but not while the bridge publishes under the client id of a removed bridge's queue.
+    const mark = `${pathId}-${name}`;
+    const { clusterId } = sides.limits;
+    this.#ids = {
+      out: { added: ifOn(pathId), looped: ifOn(pathId, mark, clusterId) },
+      in: { added: ifOn(clusterId, mark), looped: ifOn(pathId, mark) },
+    };
     sides.local.onDrain = () => sides.remote.resume();
-    sides.remote.onDrain = () => sides.local.resume();
+    sides.remote.onDrain = () => {
+      this.#isLocalPaused = false;
+      sides.local.resume();
+      this.#sendBlocked();
+    };
     this.#unconfirmed = new UnconfirmedMessages(sides.limits.window, {
       remote: sides.remote,
       clock: deps.clock,
@@ -240,23 +266,48 @@ export class MessageRelay {
     return this.#inFlight.size > 0 || !this.#unconfirmed.isEmpty;
   }
 
+  /** Whether messages may wait unread in the local connection. */
+  get isLocalPaused(): boolean {
+    return this.#isLocalPaused;
+  }
+
   /** Handles a message from the local broker. */
   send(packet: PublishPacket, source: Outbound['source'] = 'queue'): void {
     const { out, unforwardedTopic } = this.#options;
     const { stats } = this.#deps;
     const routed = out.find(packet.topicName);
+    const path = pathOf(packet);
     if (packet.topicName === unforwardedTopic) this.#done(packet);
     else if (routed === undefined) this.#handleUnrouted(packet);
-    else if (this.#hasLooped(packet)) {
+    else if (this.#hasLooped(path, 'out')) {
       stats.looped++;
       this.#done(packet);
-    } else if (!this.#dropIfTooOld(packet)) {
+    } else {
       // The retained sync repeats its own messages.
       if (packet.qos === 0 && source === 'queue') this.#deps.allowance.carriesQos0 = true;
-      const item = { packet, topicName: routed.topic, sequence: this.#sequence++, source };
+      const item = { packet, topicName: routed.topic, sequence: this.#sequence++, source, path };
       if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(item);
-      else this.#block(item);
+      else if (!this.#dropIfLate(item)) this.#block(item);
     }
+    this.#pauseIfFull();
+  }
+
+  #hasLooped(path: Path, direction: 'out' | 'in'): boolean {
+    return this.#options.pathId !== undefined && isLoop(path, this.#ids[direction].looped);
+  }
+
+  /**
+   * Whether a timeout would end the connection during an upload. That would drop the QoS 0 messages behind the upload,
+   * so the bridge must read them: the first one gives the upload its extra time.
+   */
+  get #readsAhead(): boolean {
+    return this.#remote.isFull && this.#remote.uploadBytes !== undefined && !this.#deps.allowance.carriesQos0;
+  }
+
+  #pauseIfFull(): void {
+    if (!this.#remote.isFull || (this.#readsAhead && this.#blockedBytes < READ_AHEAD_BYTES)) return;
+    this.#isLocalPaused = true;
+    this.#local.pause();
   }
 
   /** Acknowledges a copy of a message that another subscription delivers too. */
@@ -271,7 +322,9 @@ export class MessageRelay {
       qos0.add(item.packet);
     }
     const packet = item.source === 'sync' ? item.packet : qos0.admit(item.packet);
-    if (packet !== undefined) this.#blocked.push({ ...item, packet });
+    if (packet === undefined) return;
+    this.#blocked.push({ ...item, packet });
+    this.#blockedBytes += packet.payload.length;
   }
 
   /** Returns a test of whether the QoS 0 messages that wait now have been sent. */
@@ -280,13 +333,28 @@ export class MessageRelay {
     return () => !this.#blocked.some(({ packet, sequence }) => sequence < end && packet.qos === 0);
   }
 
-  #dropIfTooOld(packet: PublishPacket): boolean {
+  /** Ends a message that has expired, or is older than `max_age`. Returns whether it did. */
+  #dropIfLate(item: Outbound): boolean {
+    const { packet } = item;
     const { maxAgeMs } = this.#options;
-    const { clock, stats } = this.#deps;
-    const isTooOld = maxAgeMs !== undefined && ageOf(clock, stripBrokerProperties(packet).publishedAtMs) > maxAgeMs;
-    if (!isTooOld) return false;
-    stats.tooOld++;
-    if (packet.qos > 0) this.#deps.onDiscarded('tooOld', 1);
+    const { clock, stats, history, onDiscarded } = this.#deps;
+    const hasExpired = isExpired(packet, clock);
+    if (
+      !hasExpired &&
+      !(maxAgeMs !== undefined && ageOf(clock, stripBrokerProperties(packet).publishedAtMs) > maxAgeMs)
+    )
+      return false;
+    history.errors.delete(packet.packetId);
+    history.poison.forget(packet.packetId);
+    const formerReason = hasExpired ? formerReasonOf(packet) : undefined;
+    if (formerReason !== undefined) {
+      this.#rejectFinally(item, formerReason); // a resent dead letter stays one
+      return true;
+    }
+    const why = hasExpired ? 'expired' : 'tooOld';
+    stats[why]++;
+    if (packet.qos > 0) onDiscarded(why, 1);
+    this.#hold.forget(item);
     this.#done(packet);
     return true;
   }
@@ -310,25 +378,14 @@ export class MessageRelay {
 
   /** Sends a retained message that the remote broker has missed. It has no local packet id, so it is sent at QoS 0. */
   sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState): void {
-    const packet = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
+    const value = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
+    const packet = withExpiry(value, { isDated: false }, this.#deps.clock);
     this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet, 'sync');
-  }
-
-  /** Whether the message has already passed through this cluster or the remote cluster. */
-  #hasLooped(packet: PublishPacket): boolean {
-    const { pathId } = this.#options;
-    const { clusterId } = this.#limits;
-    if (pathId === undefined || packet.properties === undefined) return false;
-    // Do not send back a message that this bridge received from the remote broker. No Local normally prevents that. But
-    // while the bridge drains the queue of a removed bridge, it publishes under that queue's client id, so No Local
-    // does not apply.
-    if (hasPassed(packet, `${pathId}-${this.#options.name}`)) return true;
-    return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
 
   #mayForward({ payload, qos }: PublishPacket): boolean {
     const { messagesPerSecondMax, windowBytes } = this.#options.preset;
-    if (this.#isCollecting || (qos > 0 && this.#inFlight.size >= this.#limits.window)) return false;
+    if (this.#isCollecting || this.#readsAhead || (qos > 0 && this.#inFlight.size >= this.#limits.window)) return false;
     if (this.#inSecond >= messagesPerSecondMax) return false;
     if (this.#inFlight.size > 0 && this.#bytesInFlight + payload.length > windowBytes) return false;
     return this.#inFlight.size + this.#rejecting === 0 || !this.#deps.history.poison.isSuspected;
@@ -347,6 +404,7 @@ export class MessageRelay {
     for (let [next] = this.#blocked; next !== undefined && this.#mayForward(next.packet); [next] = this.#blocked) {
       if (!this.#remote.isOpen) return;
       this.#blocked.shift();
+      this.#blockedBytes -= next.packet.payload.length;
       this.#deps.qos0.release(next.packet);
       if (next.source === 'sync') this.#blockedOfSync--;
       this.#forward(next);
@@ -354,7 +412,7 @@ export class MessageRelay {
   }
 
   #forward(item: Outbound): void {
-    if (this.#hold.intercept(item)) return;
+    if (this.#dropIfLate(item) || this.#hold.intercept(item)) return;
     const { packet, topicName } = item;
     const { poison } = this.#deps.history;
     const why = topicViolation(this.#options.preset, topicName);
@@ -381,7 +439,9 @@ export class MessageRelay {
 
   #retrySkipped(): void {
     const next = this.#remote.isOpen && this.#inFlight.size === 0 ? this.#skipped.shift() : undefined;
-    if (next !== undefined) this.#write(next);
+    if (next === undefined) return;
+    if (this.#dropIfLate(next)) this.#retrySkipped();
+    else this.#write(next);
   }
 
   #write(item: Outbound): void {
@@ -396,7 +456,7 @@ export class MessageRelay {
       !item.isSuperseded &&
       !this.#deps.history.poison.isSuperseded(packet.packetId);
     const packetId = qos === 0 ? 0 : packet.packetId;
-    const outbound = { topicName, payload, qos, retain, dup, packetId, properties: this.#remoteProperties(packet) };
+    const outbound = { topicName, payload, qos, retain, dup, packetId, properties: this.#remoteProperties(item) };
     if (this.#remote.publish(outbound, maximumPacketSize) === 'too large') {
       this.#reject(item, TOO_LARGE);
       return;
@@ -405,6 +465,7 @@ export class MessageRelay {
     this.#count();
     if (qos > 0) this.#deps.diagnosis.onUsed('qos', topicName);
     if (retain) this.#deps.diagnosis.onUsed('retain', topicName);
+    if (retain) this.#deps.crossed?.onSent(packet, packetId);
     item.isSentRetained = retain;
     if (packet.dup) this.#deps.stats.repeated++;
     if (qos === 0) {
@@ -414,16 +475,17 @@ export class MessageRelay {
       if (maximumQoS === 0 && this.#onAccepted(item) > 0) this.#sendBlocked();
     } else this.#inFlight.set(packet.packetId, item);
     if (qos > 0) this.#bytesInFlight += payload.length;
-    if (this.#remote.isFull) this.#local.pause();
+    this.#pauseIfFull();
   }
 
   /** Returns the properties with which a message is sent to the remote broker. */
-  #remoteProperties(packet: PublishPacket): PublishPacket['properties'] {
-    const { pathId, sendsPublishedAt } = this.#options;
-    if (packet.properties === undefined) return this.#pathOnly;
+  #remoteProperties({ packet, topicName, path }: Outbound): PublishPacket['properties'] {
+    if (this.#remote.version !== 5) return undefined;
     const { message, publishedAtMs } = this.#withoutTime(packet);
-    const dated = sendsPublishedAt ? withPublishedAt(message, publishedAtMs) : message;
-    return (pathId === undefined ? dated : withProperty(dated, BRIDGE_PATH, pathId)).properties;
+    const { properties } = this.#options.sendsPublishedAt ? withPublishedAt(message, publishedAtMs) : message;
+    const messageExpiryInterval = secondsLeftOf(packet, this.#deps.clock);
+    const aged = messageExpiryInterval === undefined ? properties : { ...properties, messageExpiryInterval };
+    return withPath(aged, { topicName, payload: packet.payload }, path, this.#ids.out.added);
   }
 
   /** Removes the properties that the local broker added. */
@@ -448,6 +510,7 @@ export class MessageRelay {
       this.#close(`the remote broker failed to accept a message: ${describeReason(reasonCode)}; it will be resent`);
       return;
     }
+    if (item.isSentRetained) this.#deps.crossed?.onPuback(packet);
     this.#inFlight.delete(packetId);
     this.#bytesInFlight -= packet.payload.length;
     history.errors.delete(packetId);
@@ -476,8 +539,9 @@ export class MessageRelay {
 
   #requeue(items: readonly Outbound[]): void {
     for (const item of items) {
-      if (this.#dropIfTooOld(item.packet)) this.#hold.forget(item);
-      else this.#blocked.push(item);
+      if (this.#dropIfLate(item)) continue;
+      this.#blocked.push(item);
+      this.#blockedBytes += item.packet.payload.length;
     }
     this.#blocked.sort((a, b) => a.sequence - b.sequence);
   }
@@ -547,12 +611,14 @@ export class MessageRelay {
     { isBacklog, isEcho }: { readonly isBacklog: boolean; readonly isEcho: boolean },
   ): void {
     const routed = this.#options.in.find(packet.topicName);
-    const { pathId, name, unforwardedTopic } = this.#options;
-    const { stats } = this.#deps;
-    // Other bridges of this cluster must forward inbound messages, so the loop marker is specific to this bridge.
-    const mark = `${pathId}-${name}`;
+    const { unforwardedTopic } = this.#options;
+    const { stats, crossed } = this.#deps;
+    const path = pathOf(packet);
+    if (packet.qos > 0) crossed?.onInbound();
     const acknowledge = () => {
-      if (packet.qos > 0) this.#remote.acknowledge(packet.packetId);
+      if (packet.qos === 0) return;
+      this.#remote.acknowledge(packet.packetId);
+      crossed?.onInboundAcknowledged();
     };
     const reject = (why: string) =>
       this.#storeDeadLetter(
@@ -564,14 +630,14 @@ export class MessageRelay {
       else if (this.#options.in.hasInvalidDestination(packet.topicName)) reject(INVALID_DESTINATION);
       else acknowledge();
     } else if (routed.topic === unforwardedTopic) acknowledge();
-    else if (isEcho || (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark)))) {
+    else if (isEcho || this.#hasLooped(path, 'in')) {
       stats.looped++;
       acknowledge();
     } else {
-      const { clusterId } = this.#limits;
-      const from = clusterId === undefined ? packet : withProperty(packet, BRIDGE_PATH, clusterId);
-      const passed = pathId === undefined ? packet : withProperty(from, BRIDGE_PATH, mark);
-      this.#publishLocal({ ...passed, topicName: routed.topic }, (rejection) => {
+      const content = { topicName: routed.topic, payload: packet.payload };
+      const properties = withPath(packet.properties, content, path, this.#ids.in.added);
+      if (packet.retain) crossed?.onReceived(content);
+      this.#publishLocal({ ...packet, topicName: routed.topic, properties }, (rejection) => {
         if (rejection === undefined) {
           stats.received++;
           acknowledge();

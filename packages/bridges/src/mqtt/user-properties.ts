@@ -1,6 +1,6 @@
 // User properties that bridges read and write.
 
-import { BRIDGE_PATH, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import type { PublishPacket } from '@robustmq/mqtt-broker/client';
 
 /** The publish time in Unix milliseconds. The broker appends it if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
@@ -28,10 +28,6 @@ export function stripBrokerProperties(packet: PublishPacket): StrippedMessage {
   return { message, publishedAtMs: Number(value), position: isStored ? position : undefined };
 }
 
-export function hasPassed({ properties }: PublishPacket, clusterId: string): boolean {
-  return properties?.userProperties?.some(([name, value]) => name === BRIDGE_PATH && value === clusterId) === true;
-}
-
 /** Adds the publish time, unless an upstream bridge has already added the original one. */
 export function withPublishedAt(packet: PublishPacket, publishedAtMs: number): PublishPacket {
   const hasTime = packet.properties?.userProperties?.some(([name]) => name === PUBLISHED_AT) === true;
@@ -55,7 +51,7 @@ export function withoutIdentifiers(packet: PublishPacket): PublishPacket {
   return { ...packet, properties };
 }
 
-export function withProperty(packet: PublishPacket, name: string, value: string): PublishPacket {
+function withProperty(packet: PublishPacket, name: string, value: string): PublishPacket {
   const { properties } = packet;
   const userProperties = [...(properties?.userProperties ?? []), [name, value] as const];
   return { ...packet, properties: { ...properties, userProperties } };

@@ -6,6 +6,15 @@ import type { Properties } from './packets.js';
  */
 export const BRIDGE_PATH = 'bridge-path';
 
+/** The user property that names the message to which a path belongs (bridges/src/mqtt/bridge-path.ts). */
+export const BRIDGE_CHECK = 'bridge-check';
+
+type UserProperty = readonly [name: string, value: string];
+
+/** A message that is derived from another has passed no bridge yet. */
+export const withoutBridgePath = (userProperties: readonly UserProperty[]): UserProperty[] =>
+  userProperties.filter(([name]) => name !== BRIDGE_PATH && name !== BRIDGE_CHECK);
+
 /** Returns the cluster id in a CONNECT or CONNACK, if there is one. */
 export const clusterNamedIn = (properties: Properties | undefined): string | undefined =>
   properties?.userProperties?.find(([name]) => name === BRIDGE_PATH)?.[1];

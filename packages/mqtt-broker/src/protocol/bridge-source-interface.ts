@@ -1,4 +1,6 @@
-// The interface through which an in-process bridge divides its filters between plain subscriptions and replays.
+// The interface through which an in-process bridge selects what it forwards.
+
+import type { RetainedState } from './bridge-session-interface.js';
 
 /** A filter within the stream of a message shard. */
 export interface BridgeStreamPart {
@@ -20,4 +22,6 @@ export interface BridgeSources {
   ): Promise<readonly (BridgeStreamPart & { readonly until: number })[]>;
   /** Returns the offset below which the plain subscriptions have left messages to the replay, if they have. */
   leftUntil(clientId: string, replay: BridgeStreamPart): number | undefined;
+  /** Returns the retained message of a topic, or its recent removal. */
+  retainedAt(topicName: string): RetainedState | undefined;
 }

@@ -12,6 +12,8 @@
 //
 // They are read from the end, so a publisher's own properties cannot pass for them.
 
+import { withoutBridgePath } from './bridge-loop-detection.js';
+
 type UserProperties = readonly (readonly [string, string])[];
 
 const ACCEPTED_AT = 'accepted-at';
@@ -29,7 +31,7 @@ export const deadLetterPrefix = (consumer: string): string => `$refused/${consum
 /** @internal `acceptedAtMs` is NaN if unknown. */
 export function withRejection(properties: UserProperties, reason: string, acceptedAtMs: number): UserProperties {
   const time = Number.isNaN(acceptedAtMs) ? [] : [[ACCEPTED_AT, String(acceptedAtMs)] as const];
-  return [...properties, ...time, [REASON, reason]];
+  return [...withoutBridgePath(properties), ...time, [REASON, reason]];
 }
 
 /** @internal The inverse of withRejection(). `after` are the properties that were appended on delivery. */

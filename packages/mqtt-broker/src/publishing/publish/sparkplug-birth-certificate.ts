@@ -5,6 +5,7 @@
 //   spBv1.0/<group>/NBIRTH/<node>            $sparkplug/certificates/spBv1.0/<group>/NBIRTH/<node>
 //   spBv1.0/<group>/DBIRTH/<node>/<device>   $sparkplug/certificates/spBv1.0/<group>/DBIRTH/<node>/<device>
 
+import { withoutBridgePath } from '../../protocol/bridge-loop-detection.js';
 import { utf8Bytes } from '../../protocol/encode-utf8.js';
 import type { MqttError } from '../../protocol/errors.js';
 import { TEXT_BYTES_MAX } from '../../protocol/packet-writer.js';
@@ -26,7 +27,9 @@ export function birthCertificateOf({
 }: PublishPacket): LocalMessage | MqttError | undefined {
   if (topicName.length < 3 || topicName.charCodeAt(2) !== UPPER_B || !BIRTH.test(topicName)) return undefined;
   const messageExpiryInterval = properties?.messageExpiryInterval;
-  const copied = { payload, qos, retain: true, properties, messageExpiryInterval };
+  const given = properties?.userProperties;
+  const own = given === undefined ? properties : { ...properties, userProperties: withoutBridgePath(given) };
+  const copied = { payload, qos, retain: true, properties: own, messageExpiryInterval };
   const certificate = { topicName: CERTIFICATES + topicName, ...copied };
   const topicBytes = utf8Bytes(certificate.topicName);
   return topicBytes > TEXT_BYTES_MAX ? tooLarge('a topic name', topicBytes, TEXT_BYTES_MAX) : certificate;
