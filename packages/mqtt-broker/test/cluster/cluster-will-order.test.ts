@@ -119,6 +119,26 @@ describe.each([
     expect(overtakings()).toEqual([]);
   };
 
+  it('is admitted at once if storage has rejected its will, which then does not follow its newer message', async () => {
+    const first = await cluster.connect(a, { ...device, will: will('offline') });
+    const append = a.storage.append.bind(a.storage);
+    const full = new StorageError('DISK_FULL', 'failure injected by a test');
+    jest
+      .spyOn(a.storage, 'append')
+      .mockImplementation((shard, ...rest) =>
+        shard.includes('/messages') ? Promise.reject(full) : append(shard, ...rest),
+      );
+    await cluster.during(first.drop());
+    await pass(90);
+    (await cluster.connect(b, device)).publish('wills', 'online', { qos: 1 });
+    await pass(1);
+    jest.restoreAllMocks();
+    await pass(10);
+    const isTransferred = _ === 'persistent';
+    expect(watcher.payloads).toEqual(isTransferred ? ['offline', 'online'] : ['online']);
+    expect(a.engine.stats.messagesDiscarded.expired).toBe(isTransferred ? 0 : 1);
+  });
+
   it('does not overtake its will', async () => {
     await dropDuringStall(12_000);
     await expectToMoveLast();

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import type { Discard } from '../../src/index.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 import { ENGINE_OPTIONS, durable as engineClient, settle, useEngine, will } from '../support/engine-fixture.js';
@@ -10,6 +11,7 @@ import { SmallEpochStorage } from '../support/small-epoch-storage.js';
 
 let meta: MemoryMeta;
 let broker: TestBroker;
+let discards: Discard[];
 
 const durable = (clientId: string) => ({
   clientId,
@@ -73,7 +75,8 @@ describe('On storage with the epoch limit of a version 0.1.0 journal', () => {
 describe('While the disk is full, a will', () => {
   beforeEach(async () => {
     meta = createMemoryMeta();
-    broker = await TestBroker.start({ meta });
+    discards = [];
+    broker = await TestBroker.start({ meta, hooks: { onDiscard: (discard) => void discards.push(discard) } });
     const watcher = await broker.connect(durable('watcher'));
     await watcher.subscribe('wills', { qos: 1 });
     watcher.link.cut();
@@ -116,17 +119,43 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual(['gone']);
   });
 
-  it('is discarded after a minute, and leaves no state', async () => {
+  it('waits for as long as that lasts', async () => {
     const clients = [
       await broker.connect({ ...transient('t'), will: will('transient') }),
       await broker.connect({ ...durable('d'), will: will('durable') }),
     ];
     broker.failAppends('DISK_FULL');
     await lose(...clients);
-    await broker.advance('61s');
-    expect(await sessionsKept()).toEqual(['d', 'watcher']);
-    await broker.kill();
-    expect(await published()).toEqual([]);
+    await broker.advance('10m');
+    broker.failAppends(undefined);
+    await broker.advance('5s');
+    expect(await published()).toEqual(['durable', 'transient']);
+    expect([await sessionsKept(), discards]).toEqual([['d', 'watcher'], []]);
+  });
+
+  it('is recorded if a newer message of its client supersedes it', async () => {
+    broker.failAppends('DISK_FULL');
+    await lose(await broker.connect({ ...transient('t'), will: will('offline') }));
+    const back = await broker.connect(transient('t'));
+    await broker.idle();
+    broker.failAppends(undefined);
+    back.publish({ topicName: 'wills', payload: 'online', qos: 1 });
+    await broker.advance('5s');
+    expect(await published()).toEqual(['online']);
+    expect(discards).toMatchObject([{ queue: '$will/t', messages: 1, isRoutine: true }]);
+  });
+
+  it('is recorded if its client has too many newer ones', async () => {
+    broker.failAppends('DISK_FULL');
+    const names = Array.from('abcdefghijkl');
+    for (const name of names) await lose(await broker.connect({ ...transient('t'), will: will(name) }));
+    await broker.advance('5s');
+    broker.failAppends(undefined);
+    await broker.advance('5s');
+    expect(await published()).toEqual(names.slice(3));
+    expect(discards).toMatchObject(
+      names.slice(0, 3).map(() => ({ queue: '$will/t', cause: 'queueFull', messages: 1 })),
+    );
   });
 
   it('is published in addition to the will of the next connection, whichever is first', async () => {
