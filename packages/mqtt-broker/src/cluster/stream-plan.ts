@@ -12,10 +12,13 @@
 //   - A stream is `active` only after all brokers append to it. The stage `switch` ensures that.
 //   - A change can be cancelled during `prepare`. After that it runs to completion.
 //   - A stream that ends, or changes its filter, is appended to `former`, so that replays can finish it.
+//   - A change that moves topics ends a period, so that sessions read the older shards first. Brokers hold their
+//     publications during `switch`, so the log ends at its completion separate the old routing from the new.
 
 import { createHash } from 'node:crypto';
 import { list, object, text, wholeNumber } from '../sessions/state/json-field-validators.js';
 import { type MessageShards, type StreamRouting, type StreamSet, writtenBy } from '../storage/log/message-shards.js';
+import type { PeriodEnds } from '../storage/log/routing-periods.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../storage/log/stream-config-parser.js';
 import { labelOf } from '../storage/log/stream-shard-assignment.js';
 import { type ActiveStream, type FormerStream, holderOf } from '../storage/log/stream-shards.js';
@@ -29,6 +32,8 @@ export interface StreamPlan extends StreamRouting {
 /** The plan while the key does not exist. */
 export const NO_STREAMS: StreamPlan = { step: 0, active: { streams: [], storages: [] }, former: [], changedMs: 0 };
 const FORMER_MAX = 256;
+/** A period whose ends withEnds() has yet to set. */
+const JUST_ENDED: PeriodEnds = [];
 
 export const planKey = (tenant: string): string => `mqtt/${tenant}/streams`;
 
@@ -43,6 +48,10 @@ export function digestOf({ streams, storages }: StreamSet): string {
 
 const identity = (stream: ResolvedStreamPolicy): string => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
 
+/** Returns whether some topic may have different shards under the two sets. */
+export const movesTopics = (from: StreamSet, to: StreamSet): boolean =>
+  from.streams.map(identity).join('\0') !== to.streams.map(identity).join('\0');
+
 /**
  * Returns the plan in which these streams are active. A stream whose shard and filter are unchanged keeps its time.
  * withEnds() must complete the result.
@@ -56,14 +65,31 @@ function activated(plan: StreamPlan, set: StreamSet, changedMs: number, sinceMs?
     .filter((stream) => !streams.some((one) => identity(one) === identity(stream)))
     .map((one) => ({ label: labelOf(holderOf(one)), topicFilter: one.topicFilter, end: Number.POSITIVE_INFINITY }));
   const former = [...plan.former, ...ended].slice(-FORMER_MAX);
-  return { ...plan, step: plan.step + 1, change: undefined, active: { ...set, streams }, former, changedMs };
+  const isMoved = movesTopics(plan.active, set) || ended.length > 0;
+  const periods = isMoved ? [...(plan.periods ?? []), JUST_ENDED].slice(-FORMER_MAX) : plan.periods;
+  return { ...plan, step: plan.step + 1, change: undefined, active: { ...set, streams }, former, periods, changedMs };
 }
 
-/** Sets the end offsets of the streams that have just ended. `shards` must have been opened after their last append. */
-export const withEnds = (plan: StreamPlan, shards: MessageShards): StreamPlan => ({
-  ...plan,
-  former: shards.located(plan.former).map(({ shard: _, ...stream }) => stream),
-});
+/** Sets the end offsets of the streams and the period that have just ended. `shards` must know the current log ends. */
+export function withEnds(plan: StreamPlan, shards: MessageShards): StreamPlan {
+  const former = shards.located(plan.former).map(({ shard: _, ...stream }) => stream);
+  if (plan.periods?.at(-1) !== JUST_ENDED) return { ...plan, former };
+  const ended = shards.located(plan.former.filter(({ end }) => end === Number.POSITIVE_INFINITY));
+  const last = [...shards.trimmed, ...ended.map(({ shard }) => shard)].map((shard) => ({
+    shard,
+    offset: Number.POSITIVE_INFINITY,
+  }));
+  // Volatile storage may have lost the offsets of earlier periods too.
+  const limited = (ends: PeriodEnds) =>
+    ends
+      .map(({ shard, offset }) => ({ shard, offset: Math.min(offset, shards.ends[shard] ?? 0) }))
+      .filter(({ offset }) => offset > 0);
+  return {
+    ...plan,
+    former,
+    periods: [...plan.periods.slice(0, -1), last].map(limited).filter(({ length }) => length > 0),
+  };
+}
 
 /** Returns the plan in which the wanted streams that have shards are active. That is `stored` if nothing differs. */
 export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageShards, nowMs: number): StreamPlan {
@@ -104,11 +130,18 @@ export function decodePlan(bytes: Buffer | undefined): StreamPlan {
     active: decodeSet(fields['active']),
     change: change && { stage: change['stage'] === 'switch' ? 'switch' : 'prepare', to: decodeSet(change['to']) },
     former: list(fields['former'] ?? [], 'former') as readonly FormerStream[], // only compared, and bounded by located()
+    periods: fields['periods'] === undefined ? undefined : list(fields['periods'], 'periods').map(decodePeriod),
     changedMs: wholeNumber(fields['changedMs'] ?? 0, 'changedMs'),
     publisherShards: publisherShards === undefined ? undefined : wholeNumber(publisherShards, 'publisherShards'),
     raise: raise === undefined ? undefined : decodeRaise(raise),
   };
 }
+
+const decodePeriod = (written: unknown): PeriodEnds =>
+  list(written, 'a period').map((end) => {
+    const { shard, offset } = object(end, 'the end of a period');
+    return { shard: wholeNumber(shard, 'shard'), offset: wholeNumber(offset, 'offset') };
+  });
 
 function decodeRaise(written: unknown): StreamPlan['raise'] {
   const { stage, to } = object(written, 'raise');

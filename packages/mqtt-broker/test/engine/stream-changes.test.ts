@@ -50,6 +50,84 @@ async function retentionOf(name: string): Promise<number | undefined> {
 }
 
 describe.each([1, 3])('on %i brokers', (nodes) => {
+  it.each(['logs/#', '$share/g/logs/#'])(
+    'the backlog of %s keeps its order while a stream is added, removed, narrowed and named again',
+    async (filter) => {
+      const [a, b, c] = await start(nodes);
+      const device = await cluster.connect(c, durable('device'));
+      device.subscribe(filter, { qos: 1 });
+      await cluster.pass(100);
+      await cluster.during(device.disconnect());
+      const steps = [
+        [],
+        LOGS,
+        [],
+        LOGS,
+        ['logs logs/other'],
+        ['more logs/#'],
+        ['logs logs/1', 'more logs/2'],
+        ['logs logs/2', 'more logs/1'],
+      ];
+      for (const [n, streams] of steps.entries()) {
+        await reload(streams);
+        for (const topic of ['logs/1', 'logs/2']) await publish(n % 2 === 0 ? a : b, topic, `${n}`);
+      }
+      // The periods survive a restart of all brokers, which also changes the streams.
+      for (const life of lives) await cluster.stop(life);
+      const restarted = await cluster.start(1);
+      for (const topic of ['logs/1', 'logs/2']) await publish(restarted, topic, `${steps.length}`);
+      const back = await cluster.connect(restarted, durable('device'));
+      await cluster.pass(1_000);
+      for (const topic of ['logs/1', 'logs/2'])
+        expect(
+          back.received
+            .filter((one) => one.topic === topic)
+            .map(({ payload }) => `${payload}`)
+            .join(''),
+        ).toBe('012345678');
+    },
+  );
+
+  it('a live message waits for a backlog from before the change, and for no other', async () => {
+    const [a, , c] = await start(nodes);
+    const slow = await cluster.connect(c, durable('slow', { receiveMaximum: 1 }));
+    const prompt = await cluster.connect(c, durable('prompt'));
+    for (const client of [slow, prompt]) client.subscribe('logs/#', { qos: 1 });
+    await cluster.pass(100);
+    await cluster.during(slow.disconnect());
+    for (const payload of ['1', '2']) await publish(a, 'logs/1', payload);
+    await reload(LOGS);
+    let release = () => {};
+    const read = c.storage.read.bind(c.storage);
+    const held = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    c.storage.read = (shard, options) =>
+      shard.includes('/messages/') ? held.then(() => read(shard, options)) : read(shard, options);
+    const back = await cluster.connect(c, durable('slow'));
+    await publish(a, 'logs/1', '3');
+    expect(prompt.payloads).toEqual(['1', '2', '3']);
+    release();
+    await cluster.pass(100);
+    expect(back.payloads).toEqual(['1', '2', '3']);
+  });
+
+  it('a message for the new shard does not overtake one that is being appended to the old shard', async () => {
+    const [a, , c] = await start(nodes);
+    const device = await cluster.connect(c, durable('device'));
+    device.subscribe('logs/#', { qos: 1 });
+    const publisher = await cluster.connect(a, { clientId: 'publisher' });
+    await cluster.pass(100);
+    a.storage.appendsHeldOf = '/messages/';
+    a.storage.appendsWaitFor = new Promise((resolve) => cluster.clock.setTimer(1_000, () => resolve()));
+    publisher.publish('logs/1', 'old', { qos: 1 });
+    for (const { engine } of lives) void engine.streams.set(LOGS);
+    await cluster.pass(500);
+    publisher.publish('logs/1', 'new', { qos: 1 });
+    for (let n = 0; n < 10; n++) await cluster.pass(100);
+    expect([device.payloads, await stored(a)]).toEqual([['old', 'new'], ['new']]);
+  });
+
   it('sessions and share groups get each message once while a stream is added, changed and removed', async () => {
     const [a, b, c] = await start(nodes);
     const filters = { online: 'logs/#', offline: 'logs/#', member: '$share/g/logs/#' };

@@ -1,4 +1,4 @@
-// Holds publications while the brokers switch to new message shards (cluster/shard-count-plan.ts).
+// Holds publications while the brokers switch to new message shards (cluster/shard-count-plan.ts, stream-plan.ts).
 
 import { StorageError } from '@robustmq/storage-adapter';
 

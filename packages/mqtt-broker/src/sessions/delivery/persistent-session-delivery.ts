@@ -39,7 +39,7 @@ import type { StoredAt } from '../../storage/log/message-position.js';
 import { groupByShard, type RangesByShard } from '../../storage/log/offset-ranges.js';
 import { type LogConsumer, ShardReader } from '../../storage/log/shard-reader.js';
 import type { LogPositionsDeps } from '../../storage/log/unread-offset-tracker.js';
-import { UnreadOffsetTracker, type UnreadRange } from '../../storage/log/unread-offset-tracker.js';
+import { isBefore, UnreadOffsetTracker, type UnreadRange } from '../../storage/log/unread-offset-tracker.js';
 import {
   type Assignment,
   type AssignmentOwner,
@@ -749,10 +749,9 @@ export class PersistentSessionDelivery
     return this.#unreadOffsets.isOffline || this.#unreadOffsets.nextUpTo(first.at) ? first.at : undefined;
   }
 
-  #precedesResend({ shard, offset }: StoredAt, reader: ReaderKind): boolean {
+  #precedesResend(at: StoredAt, reader: ReaderKind): boolean {
     const next = this.#resendWaitingFor(reader);
-    if (next === undefined) return false;
-    return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
+    return next !== undefined && isBefore(this.#deps.log.order, at, next);
   }
 
   /** Called when a replay has advanced or ended, for which a resend may have waited. */

@@ -12,6 +12,7 @@ import type { Warn } from '../../protocol/config-entry-parser.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
 import { countSpread, removeRetired, type SpreadAgreement } from './remove-legacy-shards.js';
+import { type PeriodEnds, RoutingPeriods } from './routing-periods.js';
 import { DEFAULT_STORAGE, type StorageRule, StorageRules } from './storage-rules.js';
 import type { ResolvedStreamPolicy } from './stream-config-parser.js';
 import {
@@ -51,6 +52,8 @@ export interface StreamRouting {
   readonly active: StreamSet;
   readonly change?: { readonly stage: 'prepare' | 'switch'; readonly to: StreamSet } | undefined;
   readonly former: readonly FormerStream[];
+  /** The periods that changes of streams have ended, oldest first. */
+  readonly periods?: readonly PeriodEnds[] | undefined;
   /** The current generation. Default 1. */
   readonly publisherShards?: number | undefined;
   /** The raise of `publisherShards` that is in progress (cluster/shard-count-plan.ts). */
@@ -81,6 +84,7 @@ export class MessageShards implements OpenShards, ShardOrder {
   readonly retired: ReadonlySet<number>;
   /** The shards of the current generation. */
   current: readonly number[];
+  periods = new RoutingPeriods();
   /** The argument of the last route(). */
   routing: StreamRouting | undefined;
   /** Resolves when the bridges have left the streams that lost topics while no broker was running. */
@@ -161,6 +165,12 @@ export class MessageShards implements OpenShards, ShardOrder {
     });
   }
 
+  /** Updates the log ends of the shards that have no slot. Errors: StorageError. */
+  async readSpreadEnds(storage: ShardStorage): Promise<void> {
+    const described = await Promise.all(this.ids.slice(0, this.spread).map((id) => storage.describeShard(id)));
+    for (const [shard, { end }] of described.entries()) this.ends[shard] = end;
+  }
+
   /** Returns the part of the set that has shards. */
   opened({ streams, storages }: StreamSet): StreamSet {
     return {
@@ -181,6 +191,7 @@ export class MessageShards implements OpenShards, ShardOrder {
   route(routing: StreamRouting): void {
     const sets = { active: routing.active, written: writtenBy(routing), next: routing.change?.to ?? routing.active };
     this.routing = routing;
+    this.periods = new RoutingPeriods(routing.periods);
     this.routePublishers(routing);
     this.streams.former = this.located(routing.former);
     for (const kind of ['active', 'written', 'next'] as const)

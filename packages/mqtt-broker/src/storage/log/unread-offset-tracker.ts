@@ -4,6 +4,7 @@
 //   - A live reader has received all dispatched messages of the shard, and receives new messages directly.
 //   - Every stored message that the reader has yet to receive is in an unread range or in the offline index.
 //   - Unread messages in a preceding shard, and imported messages, are delivered before later messages in other shards.
+//     So are those of an earlier period (routing-periods.ts). No range that the reader is given spans two periods.
 //   - A list of offsets that predates a shard has no entry for it, and the reader starts at the beginning of that shard.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -11,6 +12,7 @@ import { highestOffsets } from './compact-offsets.js';
 import type { StoredAt } from './message-position.js';
 import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
 import type { RecordCounter } from './record-counter.js';
+import type { RoutingPeriods } from './routing-periods.js';
 
 /** One reader's view of the offline index. */
 export interface OfflineIndexView {
@@ -41,6 +43,14 @@ export interface ShardOrder {
   /** Returns whether a reader must finish the first shard before it reads the second. */
   precedes(earlier: number, later: number): boolean;
   generationOf(shard: number): number | undefined;
+  readonly periods: RoutingPeriods;
+}
+
+/** Returns whether a reader must receive the first message before the second. */
+export function isBefore(order: ShardOrder, one: StoredAt, other: StoredAt): boolean {
+  if (one.shard === other.shard) return one.offset < other.offset;
+  if (order.precedes(one.shard, other.shard)) return true;
+  return !order.precedes(other.shard, one.shard) && order.periods.of(one).number < order.periods.of(other).number;
 }
 
 export interface LogPositionsDeps {
@@ -139,7 +149,9 @@ export class UnreadOffsetTracker {
     if (this.#unread === undefined) return true;
     if (this.#unread.has(shard)) return false;
     if ((this.#unread.get(0)?.first?.from ?? Number.POSITIVE_INFINITY) < (this.#deps.importedEnd ?? 0)) return false;
-    for (const other of this.#unread.keys()) if (this.#deps.order.precedes(other, shard)) return false;
+    const { order } = this.#deps;
+    for (const other of this.#unread.keys())
+      if (order.precedes(other, shard) || order.periods.hasEnded(this.#firstIn(other))) return false;
     return true;
   }
 
@@ -239,8 +251,17 @@ export class UnreadOffsetTracker {
     if ((order.generationOf(shard) ?? 1) === 1)
       for (const other of this.#unread.keys())
         if (other < shard && (order.generationOf(other) ?? 1) === 1) shard = other;
-    for (const other of this.#unread.keys()) if (order.precedes(other, shard)) shard = other;
-    return this.#firstIn(shard);
+    return this.#earliestBefore(this.#firstIn(shard));
+  }
+
+  /** Returns the range that must be read first of those that precede this position, or else the position itself. */
+  #earliestBefore<At extends StoredAt>(at: At): At | UnreadRange {
+    let earliest: At | UnreadRange = at;
+    for (const shard of this.#unread?.keys() ?? []) {
+      const range = this.#firstIn(shard);
+      if (isBefore(this.#deps.order, range, earliest)) earliest = range;
+    }
+    return earliest;
   }
 
   /** Like next(), but only for a range that starts below these offsets. */
@@ -249,7 +270,7 @@ export class UnreadOffsetTracker {
     for (const shard of this.#unread?.keys() ?? []) {
       const range = this.#firstIn(shard);
       if (range.offset >= (offsets[shard] ?? 0)) continue;
-      if (found === undefined || this.#deps.order.precedes(shard, found.shard)) found = range;
+      if (found === undefined || isBefore(this.#deps.order, range, found)) found = range;
     }
     const next = found && this.next();
     return next && next.offset < (offsets[next.shard] ?? 0) ? next : found;
@@ -257,16 +278,14 @@ export class UnreadOffsetTracker {
 
   /** Like next(), but only for a range that must be read to reach this position. */
   nextUpTo(at: StoredAt): UnreadRange | undefined {
-    let { shard } = at;
-    for (const other of this.#unread?.keys() ?? []) if (this.#deps.order.precedes(other, shard)) shard = other;
-    const range = this.#unread?.has(shard) ? this.#firstIn(shard) : undefined;
-    return range && (shard !== at.shard || range.offset <= at.offset) ? range : undefined;
+    const own = this.#unread?.has(at.shard) ? this.#firstIn(at.shard) : undefined;
+    const earliest = this.#earliestBefore(own !== undefined && own.offset <= at.offset ? own : at);
+    return earliest === at ? undefined : this.#firstIn(earliest.shard);
   }
 
   /** Returns the end of the range that starts at this position, or undefined if the reader has moved since. */
   endOfRange({ shard, offset }: StoredAt): number | undefined {
-    const first = this.#unread?.get(shard)?.first;
-    return first?.from === offset ? first.to : undefined;
+    return this.#unread?.get(shard)?.first?.from === offset ? this.#firstIn(shard).to : undefined;
   }
 
   /** Returns the lowest unread offset of each shard. */
@@ -298,7 +317,8 @@ export class UnreadOffsetTracker {
   #firstIn(shard: number): UnreadRange {
     const first = this.#unread?.get(shard)?.first;
     assert(first !== undefined, 'a listed shard must have an unread range');
-    return { shard, offset: first.from, to: first.to };
+    const { end } = this.#deps.order.periods.of({ shard, offset: first.from });
+    return { shard, offset: first.from, to: Math.min(first.to, end) };
   }
 
   #open(shard: number): OffsetRanges {
