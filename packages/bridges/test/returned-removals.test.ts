@@ -3,15 +3,13 @@ import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { TwoBrokers, taken } from './two-brokers.js';
 
 const BOTH = { out: ['s/#'], in: ['s/#'] };
-const LIMITED = { edge: { engine: { retainedBytesMax: 1000 } } };
-const TOO_LARGE = 'too large '.repeat(200);
 const retain = ({ broker }: TestBroker, payload: string, qos: 0 | 1, more: { messageExpiryInterval?: number } = {}) =>
   broker.publish({ topicName: 's/a', payload, qos, retain: true, ...more });
 const valueAt = ({ broker }: TestBroker) => String(broker.admin.topic('s/a').retained?.payload ?? 'none');
 
 /** Returns brokers whose link has failed after the bridge brought a value. */
 async function afterValueArrived(more: { messageExpiryInterval?: number } = {}): Promise<TwoBrokers> {
-  const two = await TwoBrokers.start(LIMITED);
+  const two = await TwoBrokers.start();
   await two.startBridge(BOTH);
   await retain(two.cloud, 'old', 1, more);
   await two.advance(5_000);
@@ -39,9 +37,8 @@ it('a remote deletion in the backlog does not erase the newer remote value', asy
 it.each([
   ['deletion at QoS 0', '', 0],
   ['deletion at QoS 1', '', 1],
-  ['value that evicts the local copy', TOO_LARGE, 0],
 ] as const)('a remote %s does not return after a crash', async (_, payload, qos) => {
-  await using two = await TwoBrokers.start(LIMITED);
+  await using two = await TwoBrokers.start();
   await retain(two.edge, 'old', 1);
   await two.startBridge(BOTH);
   await two.advance(5_000);
@@ -55,21 +52,18 @@ it.each([
   expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['new', 'new']);
 });
 
-it.each([
-  ['expiry', 'stays up'],
-  ['expiry', 'crashes'],
-  ['eviction', 'stays up'],
-  ['eviction', 'crashes'],
-])('the %s of a value that the bridge brought does not cross, while this broker %s', async (removal, how) => {
-  await using two = await afterValueArrived(removal === 'expiry' ? { messageExpiryInterval: 10 } : {});
-  if (removal === 'expiry') await two.advance(65_000);
-  else await retain(two.edge, TOO_LARGE, 0);
-  if (how === 'crashes') await two.crashEdge(BOTH);
-  expect(valueAt(two.edge)).toBe('none');
-  await retain(two.cloud, 'new', 0);
-  await reconnect(two);
-  expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['new', 'new']);
-});
+it.each(['stays up', 'crashes'])(
+  'the expiry of a value that the bridge brought does not cross, while this broker %s',
+  async (how) => {
+    await using two = await afterValueArrived({ messageExpiryInterval: 10 });
+    await two.advance(65_000);
+    if (how === 'crashes') await two.crashEdge(BOTH);
+    expect(valueAt(two.edge)).toBe('none');
+    await retain(two.cloud, 'new', 0);
+    await reconnect(two);
+    expect([valueAt(two.edge), valueAt(two.cloud)]).toEqual(['new', 'new']);
+  },
+);
 
 it.each([
   ['a client', (two: TwoBrokers) => retain(two.edge, '', 0)],

@@ -13,11 +13,9 @@ const ROWS: Record<MemoryRequest, string> = {
   'delayed message': 'a delayed message',
   'session on this node': 'whose session this node does not have',
   'clean subscription': 'subscription of a clean session',
-  'small retained growth': 'up to 256 bytes',
   'sessions of a stopped broker': 'adopting',
   'replacement session': 'Clean Start',
   'replacement subscription': 'as many subscriptions',
-  'retained update': 'any other update',
 };
 
 it.each(Object.keys(ROWS) as MemoryRequest[])('decides on a %s as the manual says', (request) => {

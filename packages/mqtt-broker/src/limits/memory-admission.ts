@@ -17,9 +17,6 @@ const REFUSED_FROM = {
   'replacement subscription': 'never',
   'retained topic': 'high',
   'large retained growth': 'high',
-  'small retained growth': 'critical',
-  /** It does not grow, or its publisher cannot be told of a refusal, which would delete the topic's message. */
-  'retained update': 'never',
   'delayed message': 'high',
 } as const satisfies Readonly<Record<string, 'high' | 'critical' | 'never'>>;
 

@@ -313,7 +313,8 @@ describe('A limit on', () => {
     client.publish({ topicName: 'b', ...more });
     expect((await client.receive('puback')).reasonCode).toBe(ReasonCode.quotaExceeded);
     old.publish({ topicName: 'b', ...more });
-    await old.receive('puback');
+    await old.closed;
+    expect(old.pending).toEqual([]);
     await client.subscribe('#');
     expect((await client.receive('publish')).topicName).toBe('a');
     await at.broker.idle();
@@ -321,24 +322,59 @@ describe('A limit on', () => {
     at.expectReached('retained', 2);
   });
 
-  it('the bytes of retained messages allows a replacement, or removes the old message if the new one is only delivered', async () => {
-    await using at = await start({ engine: { retainedBytesMax: 80 } });
+  async function retainedIn(broker: TestBroker): Promise<string[]> {
+    const late = await broker.connect();
+    await late.subscribe('#');
+    await broker.idle();
+    return late.take().map((packet) => (packet.type === 'publish' ? `${packet.payload}`.trim() : packet.type));
+  }
+
+  it.each([0, 1, 2] as const)(
+    'retained messages erases no value, and lets a small update pass, at QoS %i',
+    async (qos) => {
+      await using at = await start({ engine: { retainedBytesMax: 80 } });
+      const retain = async (payload: string) => {
+        const client = await at.broker.connect({ version: 4 });
+        client.publish({ topicName: 'a', payload, retain: true, qos });
+        await at.broker.idle();
+        return [client.isOpen, ...(await retainedIn(at.broker))];
+      };
+      expect(await retain('first'.padEnd(40))).toEqual([true, 'first']);
+      expect(await retain('grown'.padEnd(296))).toEqual([true, 'grown']);
+      expect(await retain('too large'.padEnd(1000))).toEqual([qos === 0, 'grown']);
+      at.expectReached('retained', 1);
+    },
+  );
+
+  it('retained messages closes an MQTT 3 connection after the earlier acknowledgements, and stores nothing later', async () => {
+    await using at = await start({ engine: { retainedMessagesMax: 1 } });
+    await at.broker.broker.publish({ topicName: 'a', payload: 'old', qos: 1, retain: true });
     const client = await at.broker.connect({ version: 4 });
-    const retained = async () => {
-      const late = await at.broker.connect();
-      await late.subscribe('#');
-      await at.broker.idle();
-      return late.pending.map((packet) => (packet.type === 'publish' ? packet.payload.length : packet.type));
-    };
-    for (const length of [40, 41]) {
-      client.publish({ topicName: 'a', payload: Buffer.alloc(length), retain: true, qos: 1 });
-      await client.receive('puback');
-      expect(await retained()).toEqual([length]);
-    }
-    client.publish({ topicName: 'a', payload: Buffer.alloc(90), retain: true, qos: 1 });
-    await client.receive('puback');
-    expect(await retained()).toEqual([]);
-    at.expectReached('retained', 1);
+    const release = at.broker.holdAppends();
+    const messages = [
+      ['a', 'earlier'],
+      ['b', 'refused'],
+      ['a', 'later'],
+    ] as const;
+    for (const [topicName, payload] of messages) client.publish({ topicName, payload, retain: true, qos: 1 });
+    await at.broker.idle();
+    release();
+    await client.closed;
+    expect(client.pending).toMatchObject([{ type: 'puback', packetId: 1 }]);
+    expect(await retainedIn(at.broker)).toEqual(['earlier']);
+  });
+
+  it("retained messages refuses an application's message, and records a will, which is only delivered", async () => {
+    await using at = await start({ engine: { retainedBytesMax: 80 } });
+    const { broker } = at.broker;
+    const message = { topicName: 'a', payload: Buffer.from('large'.padEnd(1000)), qos: 1, retain: true } as const;
+    await broker.publish({ ...message, payload: 'old' });
+    await expect(broker.publish(message)).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' });
+    const monitor = await at.broker.connect();
+    await monitor.subscribe('a', { retainHandling: 2 });
+    (await at.broker.connect({ will: { ...message, properties: undefined } })).link.cut();
+    expect((await monitor.receive('publish')).payload).toEqual(message.payload);
+    expect([await retainedIn(at.broker), broker.stats.messagesDiscarded.queueFull]).toEqual([['old'], 1]);
   });
 
   // [attack 52]

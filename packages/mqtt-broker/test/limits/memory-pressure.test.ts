@@ -13,21 +13,26 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 it.each([
-  ['high', 4, 1, 1000],
-  ['critical', 5, 0, 1000],
-  ['critical', 5, 1, 2],
-] as const)('at %s, an update by version %d at QoS %d leaves %d bytes retained', async (level, version, qos, bytes) => {
-  const client = await cluster.connect(broker, { clientId: 'c', version });
-  client.publish('known', 'on', { retain: true });
-  await cluster.pass(100);
-  cluster.memoryPressure.set(1, level);
-  for (const topic of ['known', 'new']) client.publish(topic, 'x'.repeat(1000), { retain: true, qos });
-  await cluster.pass(100);
-  cluster.memoryPressure.clear();
-  client.subscribe('+');
-  await cluster.pass(100);
-  expect(client.received.map(({ topic, payload }) => [topic, payload.length])).toEqual([['known', bytes]]);
-});
+  ['high', 4, 1, 1000, 2],
+  ['critical', 4, 1, 258, 258],
+  ['critical', 5, 0, 1000, 2],
+  ['critical', 5, 1, 258, 258],
+] as const)(
+  'at %s, an update by version %d at QoS %d to %d bytes leaves %d',
+  async (level, version, qos, sent, bytes) => {
+    const client = await cluster.connect(broker, { clientId: 'c', version });
+    client.publish('known', 'on', { retain: true });
+    await cluster.pass(100);
+    cluster.memoryPressure.set(1, level);
+    for (const topic of ['known', 'new']) client.publish(topic, 'x'.repeat(sent), { retain: true, qos });
+    await cluster.pass(100);
+    cluster.memoryPressure.clear();
+    const reader = await cluster.connect(broker, { clientId: 'reader' });
+    reader.subscribe('+');
+    await cluster.pass(100);
+    expect(reader.received.map(({ topic, payload }) => [topic, payload.length])).toEqual([['known', bytes]]);
+  },
+);
 
 it.each([1, 2])('Clean Start on node %d replaces a session with one of the same size', async (node) => {
   const target = node === 1 ? broker : await cluster.start(node);

@@ -570,7 +570,7 @@ describe('A quota burdens only the client that exceeds it', () => {
     expect(await connack(test, fields)).toBe(ReasonCode.success);
   });
 
-  it('delivers a Sparkplug birth whose copy does not fit, and deletes the outdated copy', async () => {
+  it('delivers a Sparkplug birth whose copy does not fit, and keeps the earlier copy', async () => {
     await using test = await start({ q: { storedBytesPerDay: 2 * KiB } });
     const [reader, node] = [await subscriber(test, 'spBv1.0/#', {}), await test.connect({ username: 'acme' })];
     const copies = [];
@@ -583,7 +583,7 @@ describe('A quota burdens only the client that exceeds it', () => {
     }
     expect([payloads(reader), copies]).toEqual([
       ['first', 'second'],
-      [['first'], []],
+      [['first'], ['first']],
     ]);
   });
 

@@ -25,7 +25,7 @@ it('A message without a record is refused if the append that it follows fails', 
   test.failAppends(undefined);
 });
 
-it('A message over the retained limit is refused in MQTT 5, and only delivered in MQTT 3', async () => {
+it('A message over the retained limit is refused, and at QoS 0 only delivered', async () => {
   await run.killAndRestart({ ...ENGINE_OPTIONS, retainedMessagesMax: 1 });
   const watcher = await run.connect({ clientId: 'watcher' });
   watcher.subscribe('#');
@@ -34,12 +34,12 @@ it('A message over the retained limit is refused in MQTT 5, and only delivered i
   const fits = five.publish('a', 'fits', { retain: true });
   await settle();
   const refused = five.publish('b', 'refused', { retain: true });
-  const delivered = four.publish('c', 'delivered', { retain: true });
   four.publish('d', 'at QoS 0', { retain: true, qos: 0 });
+  four.publish('c', 'refused too', { retain: true });
   await settle();
   expect(five.log).toEqual([`puback ${fits} 0x00`, `puback ${refused} 0x97`]);
-  expect(four.log).toEqual([`puback ${delivered} 0x00`]);
-  expect(watcher.payloads).toEqual(['fits', 'delivered', 'at QoS 0']);
+  expect([four.log, four.closedWith]).toEqual([[], 0x97]);
+  expect(watcher.payloads).toEqual(['fits', 'at QoS 0']);
   const late = await run.connect({ clientId: 'late' });
   late.subscribe('#');
   await settle();

@@ -101,7 +101,7 @@ export class DuplicateQos2Publish {
     const { retained } = this.#deps;
     if (!packet.retain || !retained.isRetransmissionBy(packet.topicName, link.session.clientId)) return undefined;
     const message = this.#rebuildMessage(link, packet, retained.nextTimestamp(packet));
-    const isStored = !retained.admits(message) ? retained.removeOlder(message) : retained.store(message);
+    const isStored = retained.store(message); // the limits have admitted its first transmission
     retained.recordRetransmission(message);
     return isStored;
   }

@@ -141,16 +141,20 @@ export class AckQueue implements OrderedAcks {
     this.release();
   }
 
-  /** Rejects a packet whose ack is already queued. */
+  /**
+   * Rejects a packet whose ack is already queued. An MQTT 3 client first gets its earlier acks if its later packets are
+   * rejected meanwhile, and `text` explains the close.
+   */
   fail(ack: PendingAck, reason: ReasonCode, text?: string): void {
     assert(ack.acks === this, 'a failed ack must belong to this queue');
     ack.answer = reason;
     ack.refusal = text;
-    if (this.version !== 5) {
+    if (this.version !== 5 && (this.refusal === undefined || text === undefined)) {
       this.disconnect(reason, text);
       return;
     }
-    if (this.refusal !== undefined && this.withheld === undefined) this.#withholdIfThrottled(ack, reason);
+    if (this.version === 5 && this.refusal !== undefined && this.withheld === undefined)
+      this.#withholdIfThrottled(ack, reason);
     this.release();
   }
 

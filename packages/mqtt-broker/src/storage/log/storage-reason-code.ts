@@ -10,8 +10,10 @@ const LIMITS: Partial<Record<StorageError['code'], string>> = {
 };
 
 /** Returns the Reason String for the publisher, unless that of the reason code is accurate. */
-export const textOfFailure = (failure: unknown): string | undefined =>
-  failure instanceof StorageError ? LIMITS[failure.code] : undefined;
+export function textOfFailure(failure: unknown): string | undefined {
+  if (failure instanceof MqttError && failure.code === 'QUOTA_EXCEEDED') return failure.message;
+  return failure instanceof StorageError ? LIMITS[failure.code] : undefined;
+}
 
 /** Maps a storage failure to the reason code for the publisher. */
 export function reasonOfFailure(failure: unknown): ReasonCode {

@@ -139,19 +139,12 @@ const through = (store: RetainedStore, payload: string) => ({ ...published(store
 test.each<[string, string, (store: RetainedStore) => unknown]>([
   ["a bridge's deletion", BRIDGE, (store) => store.store(through(store, ''))],
   ["a bridge's deferred deletion", BRIDGE, (store) => store.storeLater({ ...through(store, ''), qos: 0 })],
-  ["an eviction by a bridge's message", BRIDGE, (store) => store.removeOlder(through(store, 'large'))],
-  [
-    "the eviction of a bridge's pending message",
-    BRIDGE,
-    (store) => Promise.all([store.store(through(store, 'pending')), store.removeOlder(published(store, 'large'))]),
-  ],
   [
     "the expiry of a bridge's message",
     BRIDGE,
     (store) => store.store({ ...through(store, 'brief'), expiresAtMs: clock.wallTime() + 1_000 }),
   ],
   ["a client's deletion", '', (store) => store.store(published(store, ''))],
-  ["the eviction of a client's message", '', (store) => store.removeOlder(published(store, 'large'))],
   [
     "the expiry of a client's message",
     '',

@@ -28,7 +28,6 @@ import { isAlarm, PRESENCE } from '../../../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../../../cluster/retained-write-barrier.js';
 import type { BackpressureGate } from '../../../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../../../limits/limit-violation-reporter.js';
-import type { MemoryRequest } from '../../../limits/memory-admission.js';
 import type { Message } from '../../../protocol/message.js';
 import type { QoS } from '../../../protocol/packets.js';
 import { isTight } from '../../../protocol/publish-frame.js';
@@ -86,7 +85,7 @@ interface TopicWrites {
   last: PendingWrite;
 }
 
-/** While memory is low, the retained message of a known topic may still grow by this much. */
+/** No limit refuses an update that grows by at most this much, so that the topics of a full store stay current. */
 const UPDATE_GROWTH_BYTES = 256;
 
 export interface RetainedStoreDeps extends CompactedShardCacheDeps {
@@ -252,18 +251,18 @@ export class RetainedStore {
   }
 
   /**
-   * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal
-   * always fits. So does a presence entry, because a failed node's clients are known only by their entries.
+   * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal or
+   * a small update always fits. So does a presence entry, because a failed node's clients are known only by their entries.
    *
-   * A `rejectable` publish can get a reason code. A `deferred` one is a will or a delayed message.
+   * `isDeferred`: it is a will or a delayed message.
    */
-  admits(message: Message, publish?: 'rejectable' | 'deferred'): boolean {
+  admits(message: Message, { isDeferred = false } = {}): boolean {
     const { retainedMessagesMax, retainedBytesMax, presence } = this.#deps.options;
     if (message.payload.length === 0) return true;
     const isLocal = message.publisherId === '';
     const isPresence = isLocal && presence === true && message.topicName.startsWith(PRESENCE);
-    const isFromBroker = publish === 'deferred' || isPresence || (isLocal && isAlarm(message.topicName));
-    const replaced = this.#trie.get(message.topicName);
+    const isFromBroker = isDeferred || isPresence || (isLocal && isAlarm(message.topicName));
+    const replaced = this.#writesByTopic.get(message.topicName)?.last.retained ?? this.#trie.get(message.topicName);
     const size = this.size - this.#presence.size;
     const bytes = this.#bytes - this.#presence.bytes;
     const isAtCountLimit = size >= retainedMessagesMax && replaced === undefined;
@@ -271,15 +270,15 @@ export class RetainedStore {
       replaced === undefined || this.#memoryOnlyTopics.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
     const growth = sizeOf(message.topicName, message.payload) - freed;
     const who = { topic: message.topicName, clientId: message.publisherId };
-    const isUpdate = growth <= 0 || (publish !== 'rejectable' && this.#hasMessageOrWrite(message.topicName));
-    const request = isUpdate ? 'retained update' : growthRequest(replaced, growth);
+    if (replaced !== undefined && growth <= UPDATE_GROWTH_BYTES) return true;
+    const request = replaced === undefined ? 'retained topic' : 'large retained growth';
     if (
       this.#deps.limitReporter.lacksMemory(request, isFromBroker ? 'broker' : clientKind(message.publisherId).name, who)
     ) {
       this.refused++;
       return false;
     }
-    if (isPresence || growth <= 0 || (!isAtCountLimit && bytes + growth <= retainedBytesMax)) return true;
+    if (isPresence || (!isAtCountLimit && bytes + growth <= retainedBytesMax)) return true;
     this.#sweep.expedite();
     this.refused++;
     this.#deps.limitReporter.report('retained', {
@@ -342,15 +341,6 @@ export class RetainedStore {
     if (change !== undefined) this.#write(change).catch(() => {});
   }
 
-  /**
-   * Removes the topic's retained message. Called when a newer message is delivered but cannot be retained. Subscribers
-   * would otherwise mistake the old message for the latest. Resolves when the removal is stored. [MQTT-3.3.1-7] of MQTT
-   * 3.1.1, [MQTT-3.3.1-5] of MQTT 5
-   */
-  removeOlder(message: Message): Promise<void> {
-    return this.#hasMessageOrWrite(message.topicName) ? this.#write(this.#evictionBy(message)) : Promise.resolve();
-  }
-
   /** A bridge's deletion of a topic that is already removed repeats that removal, which the bridge may not have sent yet. */
   #changeBy(message: Message): Change {
     const change = changeOf(message);
@@ -359,15 +349,6 @@ export class RetainedStore {
     const earlier = this.#removals.get(topicName);
     if (earlier === undefined || earlier.origin === origin) return change;
     return { ...change, publishedAtMs: earlier.removedAtMs, origin: earlier.origin };
-  }
-
-  /** An eviction comes through the bridge that brought the new message, or else through that of the evicted one. */
-  #evictionBy(message: Message): Change {
-    const { topicName, publishedAtMs, qos } = message;
-    const pending = this.#deferred.has(topicName) ? undefined : this.#writesByTopic.get(topicName)?.last;
-    const stored = this.get(topicName);
-    const evicted = pending?.origin ?? (stored === undefined ? '' : originOf(stored));
-    return { topicName, publishedAtMs, qos, retained: undefined, origin: originOf(message) || evicted };
   }
 
   /** Removes the topic's retained message, whoever published it. Resolves when the removal is stored. */
@@ -415,7 +396,7 @@ export class RetainedStore {
   }
 
   /**
-   * Retains a message that may be older than the topic's current message. Never overwrites a change made after
+   * Retains a message that the limits have admitted earlier, and may be older than the topic's current one. Never overwrites a change made after
    * `sinceMs`. Errors: StorageError.
    */
   async storeOlder(message: Message, sinceMs: number): Promise<void> {
@@ -428,10 +409,7 @@ export class RetainedStore {
         await this.settled(); // check again after the topic's pending writes
         continue;
       }
-      const isFull = !this.admits(message); // admits() counts it
-      if (isFull && !this.#hasMessageOrWrite(topicName)) return;
-      const change = isFull ? this.#evictionBy(message) : this.#changeBy(message); // see removeOlder()
-      if ((await this.#writeIfCurrent([change])) === 'stored') return;
+      if ((await this.#writeIfCurrent([this.#changeBy(message)])) === 'stored') return;
     }
   }
 
@@ -776,9 +754,4 @@ function sizeOf(topicName: string, bytes: Buffer): number {
   let size = topicName.length + bytes.length;
   for (let at = topicName.indexOf('/'); at >= 0; at = topicName.indexOf('/', at + 1)) size += LEVEL_BYTES;
   return size;
-}
-
-function growthRequest(replaced: Buffer | undefined, growth: number): MemoryRequest {
-  if (replaced === undefined) return 'retained topic';
-  return growth > UPDATE_GROWTH_BYTES ? 'large retained growth' : 'small retained growth';
 }
