@@ -57,7 +57,8 @@ export class SourceSelector {
    */
   select(packet: PublishPacket, position?: string): Selected | undefined {
     const { topicName, properties: given } = packet;
-    if (given?.subscriptionIdentifiers === undefined) return this.#isPlainSource(packet, position) ? { packet } : undefined;
+    if (given?.subscriptionIdentifiers === undefined)
+      return this.#isPlainSource(packet, position) ? { packet } : undefined;
     const { subscriptionIdentifiers, ...properties } = given;
     const source = this.#subscriptionOf(subscriptionIdentifiers, topicName);
     if (source === undefined) return undefined; // a replay that another one has replaced
