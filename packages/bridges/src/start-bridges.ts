@@ -26,6 +26,7 @@ import { PoisonDetector } from './mqtt/poison-messages.js';
 import { QoS0Budget } from './mqtt/qos0-budget.js';
 import { RetainedAttempts } from './mqtt/retained-attempts.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
+import { DeadLetterSpace } from './queue/dead-letter-space.js';
 import { clientIdOf } from './queue/local-session.js';
 import {
   closeQueue,
@@ -271,6 +272,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   };
   const onDiscarded: OnDiscarded = (why, messages) =>
     broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages);
+  const deadLetterSpace = new DeadLetterSpace({ clock, streams: () => broker.admin.streams.list() });
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
@@ -309,6 +311,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         clock,
         history,
         allowance,
+        deadLetterSpace,
         onRejected,
         onDiscarded,
         resendsExpired: resend.includesExpired && queue.name === name,

@@ -19,6 +19,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
@@ -32,6 +33,7 @@ import {
 } from '../contract/dead-letter-format.js';
 import { isExpired, secondsLeftOf, withExpiry } from '../contract/message-expiry.js';
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
+import type { DeadLetterSpace } from '../queue/dead-letter-space.js';
 import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
 import type { WasRouted } from '../queue/replaced-routes.js';
 import { isLoop, type Path, pathOf, withPath } from './bridge-path.js';
@@ -95,6 +97,7 @@ export interface MessageRelayDeps {
   readonly history: RelayHistory;
   readonly diagnosis: DisconnectDiagnosis;
   readonly qos0: QoS0Budget;
+  readonly deadLetterSpace: DeadLetterSpace;
   readonly allowance: TransferAllowance;
   /** Undefined unless retained values that cross are made equal. */
   readonly crossed: CrossedValues | undefined;
@@ -734,6 +737,13 @@ export class MessageRelay {
 
   /** Stores a dead letter, and then calls `done`. */
   #storeDeadLetter(letter: DeadLetter, done: () => void): void {
+    this.#deps.deadLetterSpace
+      .admit([letter])
+      .then(() => this.#local.isOpen && this.#publishDeadLetter(letter, done))
+      .catch((error: unknown) => this.#close(errorMessage(error)));
+  }
+
+  #publishDeadLetter(letter: DeadLetter, done: () => void): void {
     const { stats, onRejected } = this.#deps;
     const { packet, why } = letter;
     this.#publishLocal(toDeadLetter(this.#options.name, letter), (rejection) => {

@@ -21,6 +21,7 @@ import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-le
 import { withExpiry } from '../contract/message-expiry.js';
 import type { ReadStream, StreamEntry } from '../contract/stream-reader-interface.js';
 import { BridgeError } from '../errors.js';
+import type { DeadLetterSpaceDeps } from './dead-letter-space.js';
 
 /** The part of the local broker's API that bridges use. */
 export interface LocalBroker {
@@ -38,6 +39,7 @@ export interface LocalBroker {
   nodesWithout(feature: 'bridgeSources'): readonly number[];
   readonly admin: {
     readonly bridges: BridgeSessions & BridgeSources;
+    readonly streams: { readonly list: DeadLetterSpaceDeps['streams'] };
     disconnectClient(clientId: string, what: 'session'): Promise<unknown>;
   };
 }

@@ -1,0 +1,35 @@
+import { expect, it } from '@jest/globals';
+import type { Sink } from '../src/index.js';
+import { TwoBrokers, texts } from './two-brokers.js';
+
+const streamOf = (retentionBytes: number) => [{ name: 'refused', topicFilter: '$refused/#', retentionBytes }];
+
+const sink: Sink = {
+  batchMax: 10,
+  write: (batch, { storeRejected }) =>
+    storeRejected(new Map(batch.map((_, index) => [index, { why: 'invalid', isInvalid: true }]))),
+  close: async () => {},
+};
+
+it.each(['postgres://db', 'mqtt://cloud'])('a bridge to %s waits instead of evicting a dead letter', async (url) => {
+  const authorizer = { mayPublish: () => 'deny' as const, maySubscribe: () => 'allow' as const };
+  await using two = await TwoBrokers.start({
+    edge: { engine: { streams: streamOf(10_000) } },
+    cloud: { hooks: { authorizer } },
+  });
+  const settings = { url: [url], out: ['t/#'], table: 'readings', columns: { n: '1' } };
+  const bridge = await two.startBridge(settings, { createSink: () => sink });
+  const payloads = Array.from({ length: 12 }, (_, n) => `reading ${n}`.padEnd(1000));
+  for (const payload of payloads) {
+    await two.edge.broker.publish({ topicName: 't/a', payload, qos: 1 });
+    await two.idle();
+  }
+  expect(bridge.state).toMatchObject({ why: expect.stringContaining('streams.refused.max_size') });
+  expect(bridge.stats.refused).toBe(7);
+  await two.edge.broker.streams.set(streamOf(0));
+  for (let step = 0; step < 6; step++) await two.advance(2000);
+  const reader = await two.edge.connect();
+  await reader.subscribe('$replay/earliest/$refused/#');
+  await two.idle();
+  expect([bridge.state.kind, texts(reader)]).toEqual(['connected', payloads]);
+});
