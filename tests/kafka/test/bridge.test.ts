@@ -9,11 +9,11 @@ import { configure, eventually } from '../src/robustmq.js';
 
 let kafka: ApacheKafka;
 
-function bridge(settings: Readonly<Record<string, unknown>>) {
+function bridge(settings: Readonly<Record<string, unknown>>, moreTables = '') {
   const url = `kafkas://${at(kafka.nodes, 0).sasl}`;
   const all = { url, ca: kafka.cert, username: 'scram512', password: PASSWORD, out: ['open'], ...settings };
   const lines = Object.entries(all).map(([name, value]) => (value ? `${name} = ${JSON.stringify(value)}` : ''));
-  return configure(['[bridges.lake]', ...lines].join('\n'));
+  return configure(['[bridges.lake]', ...lines, moreTables].join('\n'));
 }
 
 const expectValues = (topic: string, values: readonly string[]) =>
@@ -80,6 +80,25 @@ describeWith('java')('the bridge', () => {
     await kafka.run('allow denied scram512');
     for (const topic of topics) await publish(topic, '4');
     for (const topic of topics) await expectValues(topic, [...'1234']);
+  });
+
+  it('records the messages that expire while their topic is not writable, and sends no offset of its own', async () => {
+    await kafka.run('create expiring 1');
+    await kafka.run('allow expiring owner');
+    const lake = bridge({ out: ['expiring'] }, '[streams.all]\nfilter = "expiring"');
+    const { client } = await lake.start();
+    for (const [value, messageExpiryInterval] of [
+      ['first', 600],
+      ['brief', 3],
+      ['last', 600],
+    ] as const)
+      await client.publishAsync('expiring', value, { qos: 1, properties: { messageExpiryInterval } });
+    await eventually(async () => expect((await lake.run('bridges', 'list')).stdout).toContain('1 expired'));
+    await kafka.run('allow expiring scram512');
+    await expectValues('expiring', ['first', 'last']);
+    for (const { headers } of await kafka.read('expiring'))
+      expect(headers).toEqual({ 'mqtt-topic': 'expiring', 'idempotency-key': expect.any(String) });
+    expect((await lake.run('losses', 'list', '--all')).stdout).toMatch(/expiry interval passed/);
   });
 
   it('makes dead letters of an oversized record, and of a missing or denied topic from a wildcard', async () => {
