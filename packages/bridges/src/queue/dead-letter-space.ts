@@ -2,6 +2,7 @@
 // bridge's own messages are safe while they stay queued.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { DeadLetter } from '../contract/dead-letter-format.js';
 import { BridgeError } from '../errors.js';
 
@@ -27,6 +28,7 @@ export interface DeadLetterSpaceDeps {
 const USABLE_SHARE = 0.9;
 /** What a dead letter adds to its message and reason, and what storage adds to a record. */
 const OVERHEAD_BYTES = { letter: 128, record: 32 } as const;
+/** Also the longest wait for a measurement. */
 const MEASURE_INTERVAL_MS = 1000;
 
 export class DeadLetterSpace {
@@ -34,16 +36,23 @@ export class DeadLetterSpace {
   #stream: StreamSize | undefined;
   /** Includes the dead letters admitted since the stream last shrank, which its sample may lack. */
   #usedBytes = 0;
-  #measuring: Promise<void> = Promise.resolve();
+  #measuring: Promise<unknown> = Promise.resolve();
   #nextMeasureMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: DeadLetterSpaceDeps) {
     this.#deps = deps;
   }
 
-  /** Resolves if the dead letters may be stored. Errors: UNREACHED, StorageError. */
+  /** Resolves if the dead letters may be stored. Errors: UNREACHED. */
   async admit(letters: readonly DeadLetter[]): Promise<void> {
-    if (this.#deps.clock.now() >= this.#nextMeasureMs) this.#measuring = this.#measure();
+    const { clock } = this.#deps;
+    // The list has all streams. While the storage of another one fails, the last measurement applies.
+    if (clock.now() >= this.#nextMeasureMs)
+      this.#measuring = waitAtMost(
+        clock,
+        MEASURE_INTERVAL_MS,
+        this.#measure().catch(() => {}),
+      );
     await this.#measuring;
     const { name, retentionBytes = 0 } = this.#stream ?? {};
     if (retentionBytes === 0) return;
