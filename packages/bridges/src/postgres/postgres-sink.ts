@@ -74,6 +74,7 @@ export class PostgresSink implements Sink {
   readonly batchMax: number = BATCH;
   readonly #options: PostgresOptions;
   readonly #clock: Clock;
+  readonly #connect: () => Promise<Client>;
   readonly #columns: ColumnMapping;
   readonly #table: TargetTable;
   readonly #checkpoints: CheckpointTable;
@@ -82,8 +83,9 @@ export class PostgresSink implements Sink {
   #stored: ReadonlyMap<string, Checkpoint> = new Map();
   #client: Client | undefined;
 
-  /** Errors: INVALID_COLUMN. */
-  constructor(options: PostgresOptions, clock: Clock) {
+  /** `connect` replaces the connection to `url`. Errors: INVALID_COLUMN. */
+  constructor(options: PostgresOptions, clock: Clock, connect?: () => Promise<Client>) {
+    this.#connect = connect ?? (() => this.#connectToUrl());
     this.#options = options;
     this.#clock = clock;
     this.#columns = new ColumnMapping(options.columns);
@@ -259,7 +261,7 @@ export class PostgresSink implements Sink {
     return client;
   }
 
-  async #connect(): Promise<Client> {
+  async #connectToUrl(): Promise<Client> {
     const { Client } = await import('pg').catch((cause: unknown) => {
       throw new BridgeError('UNREACHED', whyNotLoaded(PACKAGE, cause), { cause });
     });

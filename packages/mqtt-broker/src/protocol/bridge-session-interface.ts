@@ -24,8 +24,8 @@ export interface BridgeReplay {
   /** The end offset of the replay range or of the shard. */
   readonly end: number;
   /**
-   * Whether the replay is pinned, which means that it stays on its shard when the streams change. A replay created by
-   * an earlier version is pinned by the next SUBSCRIBE.
+   * Whether the replay is pinned, which means that it stays on its shard when the streams change, and has a
+   * subscription identifier. A replay created by an earlier version gets both with the next SUBSCRIBE.
    */
   readonly isPinned: boolean;
 }
