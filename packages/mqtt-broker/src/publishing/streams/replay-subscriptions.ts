@@ -417,7 +417,7 @@ export class ReplaySubscriptions {
     { offset, isExpired }: { readonly offset: number; readonly isExpired: boolean },
   ): void {
     const isWanted = replay.wants(message, offset);
-    if (isExpired && message.qos > 0 && isWanted)
+    if (isExpired && qosIn(replay, message) > 0 && isWanted)
       this.#deps.stats.discards.record({
         queue: replay.session.clientId,
         cause: 'expired',
@@ -678,7 +678,8 @@ export class ReplaySubscriptions {
     const { offset } = at;
     if (!replay.wants(message, offset)) return 'taken';
     if (message.isExpiredAt(nowMs)) {
-      recordExpiry(message, this.#deps.stats, { client: replay.session.clientId, isExact: !replay.mayRepeat(at) });
+      const queued = { topicName: message.topicName, qos: qosIn(replay, message) };
+      recordExpiry(queued, this.#deps.stats, { client: replay.session.clientId, isExact: !replay.mayRepeat(at) });
       return 'taken';
     }
     message.ageTo(nowMs);
@@ -746,6 +747,10 @@ export class ReplaySubscriptions {
 /** Whether plain subscriptions that leave topics to replays have yet to send messages from before this replay began. */
 const hasOlderUnsent = ({ replaySpans, durable }: Session, { since }: SubscriptionRecord): boolean =>
   replaySpans !== undefined && durable?.hasUnreadBelow(since) === true;
+
+/** An acknowledged replay queues a QoS 0 message like one at QoS 1, so its expiry is a discard too. */
+const qosIn = ({ isAcknowledged }: ReplayCursor, { qos }: OutgoingMessage): OutgoingMessage['qos'] =>
+  qos === 0 && isAcknowledged ? 1 : qos;
 
 /** A replay must not skip what an earlier one has sent. Resolves with whether a recovery will know that. */
 function forgetReplayed({ replayed, durable }: Session): Promise<boolean> | undefined {

@@ -39,7 +39,7 @@ export function checkArrival(message: OutgoingMessage, nowMs: number, stats: Del
 
 /** The count is not exact if a restart would read the message again. */
 export function recordExpiry(
-  { topicName, qos }: OutgoingMessage,
+  { topicName, qos }: Pick<OutgoingMessage, 'topicName' | 'qos'>,
   stats: DeliveryStats,
   { client, isExact }: { readonly client: string | undefined; readonly isExact: boolean },
 ): void {
