@@ -12,7 +12,6 @@ import { LRUCache } from 'lru-cache';
 import { invalidEntry } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { birthsOf } from '../protocol/sparkplug-topics.js';
 import { levelsMeet } from '../protocol/topic-filter.js';
 import {
   type AclRule,
@@ -25,7 +24,7 @@ import {
 } from './acl-rule.js';
 import type { Authentication } from './authenticator.js';
 import { LOGIN_PERMISSIONS_IN } from './refusal-reasons.js';
-import { isRefusedMessage } from './reserved-topics.js';
+import { isRefusedMessage, sourcesOf } from './reserved-topics.js';
 
 /** They are stored with each session, and a check tries them one by one. */
 const RULES_MAX = 100;
@@ -158,10 +157,10 @@ export function narrowLogin(
   action: 'publish' | 'subscribe',
   topics: readonly string[],
 ): string | undefined {
-  // Dead letters also need the rules of their original topics, and Sparkplug certificates those of their births.
+  // Dead letters also need the rules of their original topics, and certificates and alarms those of their sources.
   if (text === undefined || topics.some(isRefusedMessage)) return text;
   const { source, rules, claims, lists } = decodeLogin(text);
-  const judged = action === 'subscribe' ? [...topics, ...topics.flatMap(birthsOf)] : topics;
+  const judged = action === 'subscribe' ? [...topics, ...topics.flatMap(sourcesOf)] : topics;
   const mayDecide = (rule: AclRule): boolean =>
     (rule.action === 'all' || rule.action === action) && judged.some((topic) => levelsMeet(widestOf(rule), topic));
   return JSON.stringify({ source, rules: rules?.filter(mayDecide).map(({ line }) => line), claims, lists });

@@ -3,7 +3,6 @@
 // delayed message has no client that could try again, so it is published.
 
 import { quoted } from '../protocol/quote-client-text.js';
-import { birthsOf } from '../protocol/sparkplug-topics.js';
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import { type Acl, plainNamesOf } from './acl.js';
 import { type AclRule, claimsIn, widestOf } from './acl-rule.js';
@@ -12,7 +11,7 @@ import { type ClientIdentity, OFFLINE_CLIENT } from './authorizer.js';
 import { clientKind } from './client-kinds.js';
 import { withEmptyClaims } from './login-permissions.js';
 import { losesTopic, readsAllOf } from './read-scope.js';
-import { isOwnState, isRefusedMessage } from './reserved-topics.js';
+import { isOwnState, isRefusedMessage, sourcesOf } from './reserved-topics.js';
 
 /** What may lift a denial. */
 export type Awaited = 'restart' | 'login';
@@ -224,8 +223,8 @@ export class ProvisionalDenials {
       (name) => plainNamesOf(client).claims?.[name] === undefined,
     );
     if (lacked.length === 0) return false;
-    // A dead letter also depends on the rules for its original topic, and a certificate on those for its birth.
-    const judged = action === 'subscribe' ? [topic, ...birthsOf(topic)] : [topic];
+    // A dead letter also depends on the rules for its original topic, and a certificate or an alarm on its source's.
+    const judged = action === 'subscribe' ? [topic, ...sourcesOf(topic)] : [topic];
     return isRefusedMessage(topic) || judged.some((one) => this.#acl.dependsOn(lacked, { client, action, topic: one }));
   }
 }

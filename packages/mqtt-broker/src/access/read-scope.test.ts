@@ -34,6 +34,14 @@ it.each([
     filter: fc.oneof(deadLetterFilter, fc.constantFrom('#', 'a/#', '+/a', '$a/#')),
     read: deadLetterFilter,
   },
+  ...['', '$refused/a/'].map((prefix) => ({
+    kind: `alarm below "${prefix}"`,
+    topics: ['a', 'b', 'c', '$a', '$b', '$SYS', '$silent', '$refused'].flatMap((first) =>
+      ['', '/a', '/b'].map((rest) => `${prefix}$silent/${first}${rest}`),
+    ),
+    filter: fc.constantFrom('#', 'a/#', '+/a', '$a/#', '$refused/#', '$silent/#', '$silent/a/#'),
+    read: fc.constantFrom(`${prefix}$silent/#`, `${prefix}$silent/a/#`),
+  })),
   ...['', '$refused/$share/a/', '$refused/a/'].map((prefix) => ({
     kind: `certificate below "${prefix}"`,
     topics: ['a', 'b', 'c'].flatMap((group) =>
@@ -61,5 +69,5 @@ it.each([
       acl.mayRead({ ...OFFLINE_CLIENT, clientId, username, loginPermissions }, topic) === 'allow';
     expect(readsAllOf(acl, ann, bob)).toBe(topics.every((topic) => !reads(bob, topic) || reads(ann, topic)));
   });
-  fc.assert(property, { numRuns: kind.startsWith('certificate') ? 100 : 400, seed: 1 });
+  fc.assert(property, { numRuns: kind.startsWith('alarm') ? 30 : kind.startsWith('certificate') ? 100 : 400, seed: 1 });
 });

@@ -6,7 +6,7 @@
 // It is enough to try those topics.
 //
 // The rules for a dead letter's original topic count as two more lists. Groups and bridges are compared separately.
-// The same holds for the rules for the birth that a Sparkplug certificate copies.
+// The same holds for the rules for the birth that a Sparkplug certificate copies, and for the topic of an alarm.
 
 import { isDeepStrictEqual } from 'node:util';
 import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.js';
@@ -16,6 +16,7 @@ import type { Acl } from './acl.js';
 import { widestOf } from './acl-rule.js';
 import type { ClientIdentity, Verdict } from './authorizer.js';
 import { OFFLINE_CLIENT } from './authorizer.js';
+import { ALARMS } from './reserved-topics.js';
 
 /** A client, which need not be connected, and the filters that it reads. */
 export interface ReadScope {
@@ -35,9 +36,11 @@ interface Part {
   readonly filter: string;
   readonly prefix?: string;
   readonly original?: string | undefined;
-  /** Set if the filter matches only the certificates of these births, or their dead letters. */
-  readonly births?: string;
+  /** Set if the filter matches only the certificates or alarms of these topics, or their dead letters. */
+  readonly source?: (typeof SOURCES)[number];
 }
+
+const SOURCES = [...BIRTH_FILTERS.map((topics) => ({ root: CERTIFICATES, topics })), { root: ALARMS, topics: '#' }];
 
 function partsOf(filter: string): Part[] {
   const bridged = bridgedTopicOf(filter);
@@ -47,13 +50,13 @@ function partsOf(filter: string): Part[] {
     { filter, prefix: '$refused/+/$refused/$share/+/', original: bridged && '#' },
     { filter, prefix: '$refused/+/$refused/+/', original: bridged && '#' },
   ].filter(({ original }) => original !== undefined);
-  return (parts.length > 0 ? parts : [{ filter }]).flatMap((part) => [part, ...certificatesIn(part)]);
+  return (parts.length > 0 ? parts : [{ filter }]).flatMap((part) => [part, ...derivedIn(part)]);
 }
 
-function certificatesIn(part: Part): Part[] {
-  return BIRTH_FILTERS.flatMap((births) => {
-    const filter = intersectionOf(part.filter, (part.prefix ?? '') + CERTIFICATES + births);
-    return filter === undefined ? [] : { ...part, filter, births };
+function derivedIn(part: Part): Part[] {
+  return SOURCES.flatMap((source) => {
+    const filter = intersectionOf(part.filter, (part.prefix ?? '') + source.root + source.topics);
+    return filter === undefined ? [] : { ...part, filter, source };
   });
 }
 
@@ -101,12 +104,13 @@ export function losesTopic(
 
 /** Tries the most general topics that match a deny rule of `own`, and an allow rule in each of `others`. */
 function someTopic(
-  { filter, prefix }: Part,
+  { filter, prefix, source }: Part,
   { own, others, filters }: Record<'own' | 'others', RuleList[]> & { readonly filters: readonly string[] },
   isMissed: (topic: string) => boolean,
 ): boolean {
   const rules = [...own, ...others].flat();
-  const kinds = prefix === undefined ? ['#'] : ['#', ...ORIGINAL_KINDS.map((kind) => prefix + kind)];
+  const root = source?.root === ALARMS ? (prefix ?? '') + ALARMS : prefix;
+  const kinds = root === undefined ? ['#'] : ['#', ...ORIGINAL_KINDS.map((kind) => root + kind)];
   const all = [...rules.map(([, rule]) => rule), ...filters, ...kinds, filter];
   const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
   const denied = filtersOf(own.flat(), 'deny');
@@ -118,12 +122,16 @@ function someTopic(
   return allowed.some((some) => combine([some], denied).some((met) => generalTopics(met, levelsMax).some(isMissed)));
 }
 
-function ruleLists(acl: Acl, client: ClientIdentity, { filter, prefix = '', original, births }: Part): RuleList[] {
+function ruleLists(acl: Acl, client: ClientIdentity, { filter, prefix = '', original, source }: Part): RuleList[] {
   const below = (root: string, topics: string | undefined): RuleList[] =>
     Object.values(topics === undefined ? {} : acl.readRules(client, topics)).map((list) =>
       list.map(([verdict, rule]) => [verdict, root + rule] as const),
     );
-  return [...below('', filter), ...below(prefix, original), ...below(prefix + CERTIFICATES, births)];
+  return [
+    ...below('', filter),
+    ...below(prefix, original),
+    ...(source ? below(prefix + source.root, source.topics) : []),
+  ];
 }
 
 function permissionsOf(acl: Acl, { clientId, username, loginPermissions, topicFilters }: ReadScope) {

@@ -1,6 +1,8 @@
 // Topics that are reserved for the broker. Any other topic that starts with `$` is an ordinary topic, except that
 // first-level wildcards do not match it [MQTT-4.7.2-1].
 
+import { birthsOf } from '../protocol/sparkplug-topics.js';
+
 /** Reserved first levels: statistics, prefixes that are stripped from topics and filters, bridge topics and alarms. */
 const RESERVED: ReadonlySet<string> = new Set([
   '$SYS',
@@ -17,8 +19,14 @@ const RESERVED: ReadonlySet<string> = new Set([
 /** Returns whether this is a dead-letter topic, or a filter for such topics. */
 export const isRefusedMessage = (topicName: string): boolean => topicName.startsWith('$refused/');
 
+export const ALARMS = '$silent/';
+
 /** Returns whether this is the alarm of a silent topic, or a filter for such alarms. */
-export const isAlarm = (topic: string): boolean => topic === '$silent' || topic.startsWith('$silent/');
+export const isAlarm = (topic: string): boolean => topic === '$silent' || topic.startsWith(ALARMS);
+
+/** Returns the births that certificates copy, or the topics that alarms name, for a topic or a filter. */
+export const sourcesOf = (topic: string): string[] =>
+  topic.startsWith(ALARMS) ? [topic.slice(ALARMS.length)] : birthsOf(topic);
 
 /** The prefix of the clients' presence topics. It is reserved only while presence is on. */
 export const PRESENCE = '$presence/';
