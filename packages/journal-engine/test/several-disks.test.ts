@@ -6,6 +6,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
+import { lostRanges } from '../src/lost-nodes/declare-nodes-lost.js';
 import type { JournalOptions } from '../src/model/options.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import type { ObjectStore } from '../src/segment/object-store.js';
@@ -290,6 +291,8 @@ describe('a missing disk', () => {
         const isWhole = records.length > 0 && records[0] === machine.acknowledged.get(shard)?.[0];
         if (isWhole) expect(records).toEqual(machine.acknowledged.get(shard));
         else expect(end).toBeGreaterThan(ends.get(shard) ?? 0);
+        const recorded = (await lostRanges(machine.meta.connect())).filter((range) => range.shard === shard);
+        expect(recorded).toMatchObject(isWhole ? [] : [{ from: 0, end: 'unknown', cause: 'lostDisk' }]);
         await machine.append(journal, shard, 'after');
         expect((await readAll(journal, shard as ShardId)).at(-1)).toMatch(/:after$/);
       }

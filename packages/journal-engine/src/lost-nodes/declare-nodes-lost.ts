@@ -121,6 +121,7 @@ export async function lostRanges(
 export function whyLost({ cause, isPossible, file, node }: LostRange): string {
   if (cause === 'divergence')
     return `the histories have diverged, because the cluster continued without them after a node lost data. They are kept in ${file} on node ${node}`;
+  if (cause === 'lostDisk') return 'they were stored only on a disk that was declared lost';
   if (isPossible)
     return 'the nodes that were declared lost may have acknowledged records that the remaining replicas lack';
   return cause === 'rollback'

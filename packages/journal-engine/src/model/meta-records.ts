@@ -243,9 +243,10 @@ export interface LostRange {
   readonly atMs: number;
   /**
    * `rollback`: disks lost data, and no remaining one is known to have all acknowledged records. `divergence`: a disk
-   * returned with records that the cluster had continued without. Absent if the disks were declared lost.
+   * returned with records that the cluster had continued without. `lostDisk`: a node has started without the only disk
+   * that had them. Absent if their nodes were declared lost.
    */
-  readonly cause?: 'rollback' | 'divergence';
+  readonly cause?: 'rollback' | 'divergence' | 'lostDisk';
   /** Set if a replica has survived the disks that were declared lost, and may have all their records. */
   readonly isPossible?: boolean;
   /** After a divergence, the node and the file that keep the records. */

@@ -5,8 +5,8 @@
 //     with the next epoch starts there. An empty segment is dropped, and its epoch is not reused.
 //   - Recovered data is synced before its end is recorded in the metadata. Only then is the WAL released.
 //   - Files unknown to the metadata are reported and left in place. Files with a tombstone are deleted.
-//   - Data on a lost disk becomes a hole. Its offsets are not reused, and readers skip them.
-//   - So do the offsets after an open segment on a disk that has lost data, and the loss is recorded.
+//   - Data on a lost disk becomes a hole. Its offsets are not reused, readers skip them, and the loss is recorded.
+//   - So do the offsets after an open segment on a disk that has lost data.
 //   - After a crash, a relaxed shard continues beyond its reserved offsets.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -106,6 +106,8 @@ export async function recoverShards(context: RecoveryContext, loaded: LoadedRegi
     context.disks,
     chains.map(({ disk }) => disk),
   );
+  for (const chain of chains)
+    await context.registry.recordLosses(chain.registered.record.uid, lossesOf(chain, context.clock.wallTime()));
   const changes = chains.map((chain, index) => changeOf(chain, at(homes, index).replica));
   const registered = await context.registry.changeAll(changes);
   await removeDropped(context, chains);
@@ -207,6 +209,18 @@ function replaceWithHole(
   chain.holes.push(hole);
   logger.error({ shard, from: base, to: end }, 'records are lost: their disk was declared lost');
   return segment;
+}
+
+/** Returns one range for each run of new holes. The trimmed part is no loss. */
+function lossesOf({ registered: { record }, holes }: Chain, atMs: number): LostRange[] {
+  const ranges: LostRange[] = [];
+  for (const { base, end: to = base } of holes) {
+    if (to <= Math.max(base, record.logStart)) continue;
+    const from = (ranges.at(-1)?.to === base ? ranges.pop()?.from : undefined) ?? Math.max(base, record.logStart);
+    const end = to - base === OFFSETS_OF_SEGMENT_MAX ? 'unknown' : 'known';
+    ranges.push({ shard: record.name, from, to, end, atMs, cause: 'lostDisk' });
+  }
+  return ranges;
 }
 
 function holeSegment(shardUid: number, hole: SegmentRecord, indexIntervalBytes: number): Segment {

@@ -345,6 +345,13 @@ export class JournalMetadataStore {
     }
   }
 
+  /** Records lost ranges of a shard. Call it before the change that gives them up, so that no crash omits them. */
+  async recordLosses(uid: number, ranges: readonly LostRange[]): Promise<void> {
+    await this.#inChunks(
+      ranges.map((range) => ({ put: { key: JOURNAL_KEYS.lostRange(uid, range.from), value: encodeRecord(range) } })),
+    );
+  }
+
   /** Removes the tombstones of deleted files. */
   async clearTombstones(names: readonly string[]): Promise<void> {
     const keys = names.map((name) => JOURNAL_KEYS.tombstones(this.#nodeId) + name);
