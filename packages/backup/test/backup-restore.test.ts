@@ -25,6 +25,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { startJournal } from '@robustmq/journal-engine';
 import { snapshotChanges } from '@robustmq/meta-raft';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { LossStore } from '@robustmq/mqtt-broker/access';
 import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
 import { loadConfig, printConfig } from '@robustmq/node-runtime';
 import { BACKUP_KEYS, createTerminal, openStandalone, readRestoreRecord } from '@robustmq/roles';
@@ -76,6 +77,9 @@ describe('a backup in format 1', () => {
     const meta = standalone.meta.client;
     expect(await meta.get('mqtt/default/users/ann')).toBeDefined();
     expect(await meta.get(BACKUP_KEYS.running)).toBeUndefined();
+    expect(await new LossStore(meta, systemClock).list()).toMatchObject([
+      { kind: 'metadata', why: expect.stringContaining(new Date(manifest.createdMs).toISOString()) },
+    ]);
     const { offlineSince } = JSON.parse(String((await meta.get('mqtt/default/sessions/meter'))?.value));
     expect(Math.abs(manifest.createdMs + EIGHT_DAYS_MS - offlineSince)).toBeLessThan(60_000);
 

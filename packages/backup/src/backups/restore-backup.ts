@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { JournalBackup } from '@robustmq/journal-engine/client';
 import type { MetaService } from '@robustmq/meta-raft';
+import { LossStore } from '@robustmq/mqtt-broker/access';
 import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
 import { type Config, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { fillDataDirectory, withCurrentRevision, writeBackupStatus } from '@robustmq/roles';
@@ -73,6 +74,9 @@ export async function restoreBackup(
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
     inEffect = await withCurrentRevision(loaded, meta.client).catch(() => loaded); // the broker reports an unusable one
     await pauseSessions({ meta: meta.client, sessions }, backup.pause);
+    const why = `a possible loss: the restored backup may lack the messages and changes since ${new Date(manifest.createdMs).toISOString()}`;
+    const recording = new LossStore(meta.client, clock).recording({ kind: 'metadata', atMs: nowMs, why });
+    await meta.client.transact({ when: [], then: [recording] });
     // The metadata snapshot was taken before this backup finished, so it does not record the backup's success. Record
     // it now.
     const success = { ...successOf(manifest, store, manifest.createdMs), restoredMs: nowMs };
