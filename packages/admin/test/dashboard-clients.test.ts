@@ -172,6 +172,34 @@ it('"why" judges a client that has left as its last user, and suggests a rule fo
   expect((await why('ghost', 'plant/1')).checks.at(-1)?.message).toContain('checked as anonymous');
 });
 
+it('"why" reports the expired messages of an offline client, which are not recorded yet', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const { broker: test } = api;
+  const freezer = await test.connect({ clientId: 'freezer', ...KEPT });
+  await freezer.subscribe('commands/#', { qos: 1 });
+  freezer.disconnect();
+  await test.idle();
+  const why = async () =>
+    (await api.call(getDiagnosis, { action: 'receive', clientId: 'freezer', topic: 'commands/1' })).body;
+  const controller = await test.connect();
+  const publish = async (payload: string, properties = {}) => {
+    controller.publish({ topicName: 'commands/1', payload: Buffer.from(payload), qos: 1, properties });
+    await controller.receive('puback');
+  };
+  await publish('defrost', { messageExpiryInterval: 1 });
+  await test.advance('2s');
+  expect(await why()).toMatchObject({
+    message: '1 message for freezer has expired and will not be delivered. Further delivery is delayed: it is offline.',
+    recommendations: [{ message: expect.stringContaining('Message Expiry Interval') }],
+  });
+  await publish('cool');
+  expect(await why()).toMatchObject({
+    message: expect.stringMatching(/^1 message for freezer has expired.*and 1 message is queued for it\.$/),
+    recommendations: [{}, { message: expect.stringContaining('Reconnect') }],
+  });
+});
+
 it('"why" warns that new rules will delete the queue of an offline client', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();

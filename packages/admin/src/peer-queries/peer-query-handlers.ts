@@ -132,6 +132,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
       expirySeconds,
       keepAliveS,
       oldestMs,
+      expired: found.expired,
       subscriptions: [...subscriptions],
       will: left,
       payloadWaits: found.payloadWaits?.slice(),

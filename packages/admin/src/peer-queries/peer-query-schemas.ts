@@ -268,6 +268,8 @@ export const QUERIES = {
             .array(z.object({ direction: z.enum(['upload', 'download']), bytes: z.number(), sinceMs: z.number() }))
             .optional(),
           oldestMs: z.number().optional(),
+          /** The expired messages that are still in its queue. */
+          expired: z.number().optional(),
           subscriptions: z.array(z.object({ filter: z.string(), qos, noLocal: z.boolean() })),
           will: z.object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload }).optional(),
         })

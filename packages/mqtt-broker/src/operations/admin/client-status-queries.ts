@@ -38,6 +38,8 @@ export interface ClientReport {
   readonly waiting: number;
   /** Unless this is true, `waiting` is an upper bound, which includes messages of other clients. */
   readonly isWaitingExact?: boolean;
+  /** The expired messages that the count has skipped. They are recorded only when the queue is read or deleted. */
+  readonly expired?: number;
   /** True while a quota or rate limit delays the client's messages. */
   readonly isThrottled?: boolean;
   /** Messages per second; undefined until the client has been sampled twice. */
@@ -166,8 +168,9 @@ export class ClientStatusQueries {
     );
     return new Map(
       queues.map(({ session, inMemory, uncounted }, index) => {
-        const { messages, isExact } = at(counts, index);
-        return [session, { waiting: inMemory + uncounted + messages, isWaitingExact: isExact && uncounted === 0 }];
+        const { messages, expired, isExact } = at(counts, index);
+        const waiting = inMemory + uncounted + messages;
+        return [session, { waiting, isWaitingExact: isExact && uncounted === 0, ...(expired > 0 && { expired }) }];
       }),
     );
   }
@@ -331,7 +334,7 @@ function stateOf({ clientId, link, delivery }: Session, { losing }: About): Clie
   return delivery.waiting.messages > 0 ? 'slow' : 'now';
 }
 
-export type QueueLength = Pick<ClientReport, 'waiting' | 'isWaitingExact'>;
+export type QueueLength = Pick<ClientReport, 'waiting' | 'isWaitingExact' | 'expired'>;
 
 function estimateQueue({ delivery, durable }: Session): QueueLength {
   const waiting = delivery.waiting.messages;
