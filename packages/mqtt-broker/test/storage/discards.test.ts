@@ -106,6 +106,26 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   expect(await recorded()).toEqual(['billing 3 revoked!']);
 });
 
+it('names both possible causes for queued messages that vanish while their broker is down', async () => {
+  await start();
+  await offline('billing', 'orders/#');
+  await publish(2, ['orders/us']);
+  await restartAfter('10s', emptyLog);
+  await pass(7);
+  expect(heard).toMatchObject([{ cause: 'retention', details: expect.stringMatching(/retention.*unless.*full disk/) }]);
+});
+
+it('says that it is unknown whether a message from before a restart was readable when it was queued', async () => {
+  await start();
+  await offline('billing', 'orders/#');
+  await publish(2, ['orders/us']);
+  await test.close();
+  const { meta, storage, clock } = test;
+  await start({ meta, storage, clock, auth: { acl: { rules: ['deny subscribe orders/us', 'allow all #'] } } });
+  await respond(await resume('billing'));
+  expect(heard).toMatchObject([{ cause: 'notAuthorized', details: expect.stringContaining('unknown'), messages: 2 }]);
+});
+
 it('records the unacknowledged messages of an ended replay, if a shutdown cannot save them', async () => {
   await start({ engine: { streams: ['orders orders/#'] } });
   const client = await online('billing', ['$replay/earliest/orders/eu', '$replay/earliest/orders/us']);

@@ -62,6 +62,7 @@ const RULE_VERSIONS_MAX = 16;
 /** The reason if the coordinator has not learned why a member left. */
 const ABANDONED = 'the share group lost its last member';
 const RESTARTED = 'the client subscribed again, which restarted its replay after them';
+const EARLIER_RULES_UNKNOWN = `${DISCARD_CAUSES.notAuthorized.details}; it is unknown whether they did when it was queued`;
 
 export class DeletionRecorder {
   readonly #deps: DeletionRecorderDeps;
@@ -212,7 +213,8 @@ export class DeletionRecorder {
   /** A partly readable subscription skips messages all the time. That is routine unless earlier rules allowed them. */
   onUnreadable(client: ClientIdentity, topicName: string, at: StoredAt): void {
     const cause = this.#wasReadable(client, topicName, at) ? 'revoked' : 'notAuthorized';
-    this.#deps.discards.record({ queue: client.clientId, cause });
+    const isUnknown = cause === 'notAuthorized' && at.offset < (this.#rulesKnownFrom[at.shard] ?? 0);
+    this.#deps.discards.record({ queue: client.clientId, cause, ...(isUnknown && { details: EARLIER_RULES_UNKNOWN }) });
   }
 
   onLoginChanged(session: Session, previous: string | undefined): void {

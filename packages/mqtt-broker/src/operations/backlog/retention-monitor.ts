@@ -62,6 +62,8 @@ const NAMED_MAX = 256;
 /** Bounds the size of a checkpoint. The longest gaps are kept. */
 const SPAN_GAPS_MAX = 8;
 const WHILE_DOWN = 'the retention limit was reached while a broker was down';
+/** A full disk is trimmed without a mark. Streams are not trimmed. */
+const WHILE_DOWN_OR_TRIMMED = `${WHILE_DOWN}, unless it had delivered them and could not note that on a full disk`;
 const NOT_KEPT = 'the stream or storage did not survive a restart';
 
 export class RetentionMonitor {
@@ -340,7 +342,9 @@ export class RetentionMonitor {
         const messages = count({ from, to: lostTo }) + later;
         lost += messages;
         if (messages > 0 && !isGone) this.sizeLimit.check(shard);
-        this.#record({ queue, cause, messages, ...(cause === 'retention' && { details }) });
+        const mayBeTrimmed = details === WHILE_DOWN && this.#deps.shards.trimmed.has(shard) && !isHeld;
+        const why = mayBeTrimmed ? WHILE_DOWN_OR_TRIMMED : details;
+        this.#record({ queue, cause, messages, ...(cause === 'retention' && { details: why }) });
       }
       if (lost > 0 && cluster.listed.length === 1 && !this.#hasCheckpoint) await this.dropBelow(starts, () => {}); // recorded above
       await discards.flush();
