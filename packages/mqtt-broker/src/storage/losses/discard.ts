@@ -22,8 +22,8 @@ export type DiscardCause =
 /** QoS 1 or 2 messages that left a queue without being delivered. */
 export interface Discard {
   /**
-   * A client id, `$share/GROUP/FILTER`, `$bridge/NAME`, `$delayed` or `$sparkplug/certificates`. If the queue is
-   * unknown, a stream or shard.
+   * A client id, `$share/GROUP/FILTER`, `$bridge/NAME`, `$will/CLIENT`, `$delayed`, `$retained` or
+   * `$sparkplug/certificates`. If the queue is unknown, a stream or shard.
    */
   readonly queue: string;
   readonly cause: DiscardCause;
