@@ -192,6 +192,9 @@ it('queues prints the text of a dead letter without its control characters, and 
   });
   await run('queues dismiss mail --all');
   expect((await latestEntry())?.what).toBe('dismissed 1 dead letter of the queue mail (all)');
+  for (const given of ['--all', 'mail --everything', '--everything --topic mail'])
+    await expect(run(`queues dismiss ${given}`)).rejects.toMatchObject({ code: 'USAGE' });
+  expect(await textOf('queues dismiss --everything --yes')).toContain('1 message under $refused/');
   await run('queues delete mail');
 }, 30_000);
 

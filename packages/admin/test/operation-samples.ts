@@ -239,6 +239,7 @@ const CLUSTER: Samples = {
   getDeadLetter: withDeadLetter((name, id) => ({ name, id })),
   retryDeadLetters: withDeadLetter((name, id) => ({ name, ids: [id] })),
   dismissDeadLetters: withDeadLetter((name) => ({ name, all: true })),
+  dismissAllDeadLetters: withDeadLetter(() => ({})),
   resendGroupDeadLetters: { input: { group: 'workers' }, output: { message } },
   assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
   deleteBridgeQueue: ofBridge,

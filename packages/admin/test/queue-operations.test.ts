@@ -4,6 +4,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { LoginSessions } from '../src/http-api/login-sessions.js';
 import { disconnectClient, getClient, listClients } from '../src/operations/clients.js';
 import {
+  dismissAllDeadLetters,
   dismissDeadLetters,
   getDeadLetter,
   listDeadLetters,
@@ -141,6 +142,19 @@ it('dismisses only the dead letters that its preview has counted', async () => {
   await failJobs(api, ['jobs/later']);
   await api.call(dismissDeadLetters, { ...input, ...confirmWith });
   expect((await api.broker.broker.queues.deadLetters(group)).items).toMatchObject([{ topicName: 'jobs/later' }]);
+});
+
+it('dismisses all dead letters and their copies, but none that follow the preview', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  await failJobs(api, ['jobs/seen']);
+  const { confirmWith, wouldDelete } = (await api.call(dismissAllDeadLetters, {}, { dryRun: true })).body;
+  expect(wouldDelete).toEqual({ deadLetters: 1, streamMessages: 1 });
+  await failJobs(api, ['jobs/later']);
+  expect((await api.call(dismissAllDeadLetters, { before: 'nonsense' })).status).toBe(400);
+  await api.call(dismissAllDeadLetters, { ...confirmWith });
+  expect((await api.broker.broker.queues.deadLetters(group)).items).toMatchObject([{ topicName: 'jobs/later' }]);
+  expect((await api.call(dismissAllDeadLetters, {}, { dryRun: true })).body.wouldDelete).toEqual(wouldDelete);
 });
 
 it("records a queue's backlog, returns it from every node, and forgets it with the queue", async () => {

@@ -24,7 +24,13 @@ export { healthProblems, NOT_STARTED, ownChecks } from './health/health-problems
 export { askStanding } from './join/cluster-connection.js';
 export { resetJoinedNodes } from './join/joined-nodes.js';
 export { tuneGcForTransfer } from './memory/gc-tuning.js';
-export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from './node/backlog-report.js';
+export {
+  describeBacklogs,
+  describeDeadLetterSpace,
+  localBacklogs,
+  mayNameClients,
+  reportBacklogs,
+} from './node/backlog-report.js';
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';

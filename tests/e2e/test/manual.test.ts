@@ -297,6 +297,7 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   expect(await reader.type(page, 'robust-server queues dead-letters')).toMatch(/jobs\/1 +10 .*0x80/);
   expect(await reader.type(page, 'robust-server queues retry')).toContain('Returned 1 dead letter');
   expect(await reader.type(page, 'robust-server queues dismiss')).toContain('Dismissed 0');
+  expect(await reader.type('docs/disks.md', 'robust-server queues dismiss')).toContain('under $refused/');
   await begin(page, 'mosquitto_sub -t').until(/job/);
 }, 60_000);
 

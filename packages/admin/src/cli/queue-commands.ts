@@ -139,13 +139,29 @@ export const queueCommands: readonly AdminCommand[] = [
       report(await client.call((await deadLetters()).retryDeadLetters, selectionOf(given))),
   }),
   serverCommand({
-    typed: 'queues dismiss <name> [ids..]',
+    typed: 'queues dismiss [name] [ids..]',
     about: 'delete dead letters',
-    args: SELECTION_ARGS,
-    flags: { ...SELECTION_FLAGS, ...PREVIEW_FLAGS },
-    examples: [{ typed: "queues dismiss workers --topic 'jobs/test/#'", does: 'give up these jobs' }],
-    run: async (given, { client, report }) =>
-      report(await client.call((await deadLetters()).dismissDeadLetters, selectionOf(given))),
+    args: { ...SELECTION_ARGS, name: { type: 'string', describe: NAME_ARG.name.describe } },
+    flags: {
+      ...SELECTION_FLAGS,
+      everything: {
+        type: 'boolean',
+        describe: 'the dead letters of all queues, share groups and bridges, and their copies under $refused/',
+      },
+      ...PREVIEW_FLAGS,
+    },
+    examples: [
+      { typed: "queues dismiss workers --topic 'jobs/test/#'", does: 'give up these jobs' },
+      { typed: 'queues dismiss --everything', does: 'free the disk space of all dead letters' },
+    ],
+    run: async ({ name, everything, ...given }, { client, report }) => {
+      const { dismissDeadLetters, dismissAllDeadLetters } = await deadLetters();
+      if (name !== undefined && !everything)
+        return report(await client.call(dismissDeadLetters, selectionOf({ ...given, name })));
+      if (!everything || (name ?? given.topic ?? given.all) !== undefined)
+        throw new RuntimeError('USAGE', 'give either a queue with ids, --topic or --all, or only --everything');
+      report(await client.call(dismissAllDeadLetters, {}));
+    },
   }),
 ];
 

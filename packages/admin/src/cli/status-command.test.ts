@@ -208,6 +208,14 @@ it('on a terminal, states a failed node and its remedy once, and keeps the other
   expect(worse.match(/slow lookups|nodes delete/g)).toEqual(['slow lookups', 'nodes delete']);
 });
 
+it('names the dead letters that take space, and offers to delete them when it is short', () => {
+  const owners = [{ kind: 'bridge', name: 'erp', messages: 1200 } as const];
+  const backlogs = { items: [], unreachableNodes: [], deadLetters: { bytes: 2 ** 30, owners, command: 'dismiss' } };
+  expect(onTerminal({ backlogs })).toContain('take about 1 GiB, including 1,200 of the bridge "erp"\n  Clients');
+  const disk = { ok: true, degraded: true, detail: 'nearly full' } as const;
+  expect(onTerminal({ backlogs, health: { status: 'ready', checks: { disk } } })).toMatch(/them all:\s+dismiss/);
+});
+
 it('on a terminal, offers to delete a backlog only when space is short', () => {
   const size = { messages: 1, bytes: 2, isEstimated: false, oldestMessageAgeMs: 83_000 };
   const items = [{ kind: 'session', name: 'phone', ...size, advice: 'Delete it', command: 'delete phone' } as const];

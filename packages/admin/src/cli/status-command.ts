@@ -6,6 +6,7 @@ import {
   describeBackup,
   describeBackupProblem,
   describeBrokers,
+  describeDeadLetterSpace,
   describeLinks,
   describeMetadata,
   describeProcesses,
@@ -85,6 +86,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, format: Status
     ['Shards', named(describeShards(status))],
     ['Compacted', compactedMs === undefined ? '' : (time ?? localTime)(new Date(compactedMs), nowMs)],
     ...backlogRows(status, { offersDeletion: !isConcise || isShortOfSpace(status), said }),
+    ...deadLetterRows(status, { offersDeletion: !isConcise || isShortOfSpace(status), said }),
     ...toleranceRows(status, said),
     ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
     ['Queues', describeDeadLetters(status)],
@@ -133,6 +135,17 @@ function backlogRows(
   const missing = unreachableNodes.map(({ nodeId }) => nodeId);
   if (found.length === 0) return missing.includes(node) ? [['Backlog', 'not measured yet; try again']] : [];
   return missing.length === 0 ? found : [...found, ['', `without the backlogs on node ${missing.join(', ')}`]];
+}
+
+function deadLetterRows(
+  { backlogs }: ServerStatus,
+  { offersDeletion, said }: { readonly offersDeletion: boolean; readonly said: string },
+): Row[] {
+  if (backlogs?.deadLetters === undefined || said.includes(backlogs.deadLetters.command)) return [];
+  return describeDeadLetterSpace(backlogs, { offersDeletion }).flatMap(({ text, command }): Row[] => [
+    ['Space', text],
+    ['', command, 'whole'],
+  ]);
 }
 
 function toleranceRows({ faultTolerance, hosts }: ServerStatus, said: string): Row[] {

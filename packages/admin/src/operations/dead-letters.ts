@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { PAGE, topicFilter } from '../api-schemas/v2/common-fields.js';
 import { ChangedDeadLetters, DeadLetter, DeadLetterList, RetryingJobList } from '../api-schemas/v2/index.js';
+import { deadLetterEnds } from '../peer-queries/inspection-query-schemas.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
@@ -13,7 +14,14 @@ import { askForCoordinator, queueName } from './share-groups.js';
 import { toMessage } from './topics.js';
 
 /** After a failover, the first request waits for the index. */
-const TIMEOUT_MS = { read: 10_000, change: 60_000 } as const;
+const TIMEOUT_MS = {
+  'retrying jobs': 10_000,
+  'dead letters': 10_000,
+  'dead letter': 10_000,
+  'change dead letters': 60_000,
+  'count all dead letters': 60_000,
+  'dismiss all dead letters': 60_000,
+} as const;
 const NAMED_IDS_MAX = 10;
 
 const jobId = z.string().min(1).max(255);
@@ -119,6 +127,52 @@ export const dismissDeadLetters = defineOperation({
   audit: (input, { count }) => `dismissed ${plural(count, 'dead letter')} ${describeSelection(input)}`,
 });
 
+export const dismissAllDeadLetters = defineOperation({
+  summary: 'Deletes the dead letters of all queues, share groups and bridges, and their copies under `$refused/`',
+  method: 'POST',
+  path: '/dead-letters/dismiss',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({
+    before: z.string().optional().describe('From `confirmWith` of a dry run. Spares the later dead letters.'),
+  }),
+  preview: async ({ before }, { cluster }) => {
+    const totals = await ask(cluster, 'count all dead letters', { ends: decodeEnds(before) });
+    const { ofQueues, ofOthers, streamMessages, ends } = totals;
+    return {
+      message: `This would delete ${describeTotals(totals)}.`,
+      wouldDelete: { deadLetters: ofQueues + ofOthers, streamMessages },
+      confirmWith: { before: encodeCursor(JSON.stringify(ends)) },
+    };
+  },
+  run: async ({ before }, { cluster, audit }) => {
+    const totals = await ask(cluster, 'count all dead letters', { ends: decodeEnds(before) });
+    const { ends } = totals;
+    await ask(cluster, 'dismiss all dead letters', { ends }).catch(async (error: unknown) => {
+      if (error instanceof OperationError && error.code === 'UNAVAILABLE')
+        await audit('tried to dismiss all dead letters, which no node confirmed');
+      throw error;
+    });
+    // A broker that misses this finds the deletion by itself.
+    await cluster.query('dismiss all dead letters', { ends });
+    return { message: `Deleted ${describeTotals(totals)}.` };
+  },
+  audit: () => 'dismissed the dead letters of all queues, share groups and bridges',
+});
+
+const describeTotals = (totals: NonNullable<QueryResult<'count all dead letters'>['result']>): string =>
+  `${plural(totals.ofQueues, 'dead letter')} of queues, and ${plural(totals.streamMessages, 'message')} under $refused/` +
+  (totals.ofOthers > 0 ? `, of which up to ${totals.ofOthers} are dead letters that are stored only there` : '');
+
+/** Errors: INVALID_REQUEST. */
+function decodeEnds(before: string | undefined): z.infer<typeof deadLetterEnds> | undefined {
+  try {
+    return before === undefined ? undefined : deadLetterEnds.parse(JSON.parse(decodeCursor(before) ?? ''));
+  } catch {
+    throw invalidField('before', 'must come from the confirmWith of a dry run');
+  }
+}
+
 const describeIds = (ids: readonly string[]): string =>
   ids.slice(0, NAMED_IDS_MAX).join(', ') +
   (ids.length > NAMED_IDS_MAX ? ` and ${ids.length - NAMED_IDS_MAX} more` : '');
@@ -150,7 +204,7 @@ async function change(action: Input<'change dead letters'>['action'], input: Sel
 }
 
 /** Errors: UNAVAILABLE, and the broker's refusal. */
-async function ask<Name extends 'retrying jobs' | 'dead letters' | 'dead letter' | 'change dead letters'>(
+async function ask<Name extends keyof typeof TIMEOUT_MS>(
   cluster: PeerQueryFanOut,
   name: Name,
   input: Input<Name>,
@@ -159,8 +213,7 @@ async function ask<Name extends 'retrying jobs' | 'dead letters' | 'dead letter'
   if (mayBeOn.length > 0) throw unavailable(`The state of the queue's jobs is unknown.${describeMissing(mayBeOn)}`);
   if (coordinator === undefined)
     throw unavailable('No node serves dead letters.', 'Try again when the start, failover or upgrade is complete.');
-  const timeoutMs = name === 'change dead letters' ? TIMEOUT_MS.change : TIMEOUT_MS.read;
-  const { answers, missing } = await cluster.query(name, input, coordinator.node, timeoutMs);
+  const { answers, missing } = await cluster.query(name, input, coordinator.node, TIMEOUT_MS[name]);
   const { result, refusal } = answers[0] ?? {};
   if (result !== undefined) return result;
   if (refusal === undefined) throw unavailable(`The request is not confirmed.${describeMissing(missing)}`);
@@ -173,4 +226,5 @@ export const deadLetterOperations = {
   getDeadLetter,
   retryDeadLetters,
   dismissDeadLetters,
+  dismissAllDeadLetters,
 };

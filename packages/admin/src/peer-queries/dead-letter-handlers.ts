@@ -78,6 +78,20 @@ export async function changeDeadLetters(
   }
 }
 
+export function countAllDeadLetters(
+  { ends }: Input<'count all dead letters'>,
+  { admin }: RunningBroker,
+): Promise<QueryResult<'count all dead letters'>> {
+  return admin.deadLetterSpace.count(ends).then((result) => ({ result }), refused);
+}
+
+export function dismissAllDeadLetters(
+  { ends }: Input<'dismiss all dead letters'>,
+  { admin }: RunningBroker,
+): Promise<QueryResult<'dismiss all dead letters'>> {
+  return admin.deadLetterSpace.dismiss(ends).then(() => ({ result: {} }), refused);
+}
+
 export function listRetryingJobs(
   { name, ...query }: Input<'retrying jobs'>,
   { queues }: RunningBroker,

@@ -4,7 +4,14 @@ import type { InspectedMessage, RunningBroker, ShareGroupStatus } from '@robustm
 import { localBacklogs, runningBroker } from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { ShareGroup, Stream, WatchedTopic } from '../api-schemas/v2/index.js';
-import { changeDeadLetters, listDeadLetters, listRetryingJobs, readDeadLetter } from './dead-letter-handlers.js';
+import {
+  changeDeadLetters,
+  countAllDeadLetters,
+  dismissAllDeadLetters,
+  listDeadLetters,
+  listRetryingJobs,
+  readDeadLetter,
+} from './dead-letter-handlers.js';
 import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas.js';
 import { messageOf } from './message-to-json.js';
 import { brokerOf, type NodeWithHistory } from './node-status.js';
@@ -65,6 +72,8 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
   'retrying jobs': (input) => listRetryingJobs(input, brokerOf(node)),
   'dead letters': (input) => listDeadLetters(input, brokerOf(node)),
   'dead letter': (input) => readDeadLetter(input, brokerOf(node)),
+  'count all dead letters': (input) => countAllDeadLetters(input, brokerOf(node)),
+  'dismiss all dead letters': (input) => dismissAllDeadLetters(input, brokerOf(node)),
   'change dead letters': (input) => changeDeadLetters(input, brokerOf(node)),
   'resend to group': async ({ subscription }) => await brokerOf(node).admin.shareGroups.resend(subscription),
   'stream status': async () => {

@@ -37,6 +37,9 @@ const queuePosition = z.tuple([z.number(), z.number()]).readonly().optional();
 
 export type PeerMessage = z.infer<typeof message>;
 
+const offset = z.number().int().min(0);
+export const deadLetterEnds = z.object({ queues: offset, streams: z.record(z.string(), offset) });
+
 export const INSPECTION_QUERIES = {
   /** Only the owner of the session returns a page. */
   'queued messages': {
@@ -83,6 +86,12 @@ export const INSPECTION_QUERIES = {
       items: z.array(
         Backlog.omit({ oldestMessageAgeMs: true, advice: true, command: true }).extend({ oldestAtMs: z.number() }),
       ),
+      deadLetters: z
+        .object({
+          bytes: z.number(),
+          owners: z.array(z.object({ kind: z.string(), name: z.string(), messages: z.number() })).readonly(),
+        })
+        .optional(),
     }),
   },
   'quota accounts': {
@@ -159,6 +168,21 @@ export const INSPECTION_QUERIES = {
   'dead letter': {
     input: z.object({ name: z.string(), id: z.string(), username: z.string().optional() }),
     answer: z.object({ refusal, result: z.object({ summary: DeadLetterSummary, message: TopicMessage }).optional() }),
+  },
+  /** Only the group coordinator can count. Without `ends`, it counts all present dead letters. */
+  'count all dead letters': {
+    input: z.object({ ends: deadLetterEnds.optional() }),
+    answer: z.object({
+      refusal,
+      result: z
+        .object({ ofQueues: z.number(), ofOthers: z.number(), streamMessages: z.number(), ends: deadLetterEnds })
+        .optional(),
+    }),
+  },
+  /** Goes to the group coordinator first, and then to all brokers. */
+  'dismiss all dead letters': {
+    input: z.object({ ends: deadLetterEnds }),
+    answer: z.object({ refusal, result: z.object({}).optional() }),
   },
   'change dead letters': {
     input: z.object({

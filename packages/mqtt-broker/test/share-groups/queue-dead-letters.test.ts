@@ -376,3 +376,35 @@ it('reports an unknown outcome if storage fails after it has stored a dismissal'
   jest.restoreAllMocks();
   expect(await letters()).toEqual([]);
 });
+
+it('limits dead letters only by their age by default', async () => {
+  await start();
+  expect(test.broker.streams.status.active).toMatchObject([{ retentionMs: 30 * 86_400_000, retentionBytes: 0 }]);
+});
+
+it('frees the dead letters of queues and groups and their copies on a full disk, and no other stream', async () => {
+  await start({ engine: { shareGroups: ['g max_deliveries=1'], streams: ['jobs jobs/#'] } });
+  const reader = await test.connect({ clientId: 'reader', properties: { sessionExpiryInterval: 3600 } });
+  await reader.subscribe('$refused/$share/g/#', { qos: 1 });
+  reader.disconnect();
+  await fail(jobs(2));
+  await fail(['mail/1'], '$share/g/mail/+');
+  const { deadLetterSpace: space } = test.broker.admin;
+  const { ends, ...totals } = await done(space.count());
+  expect(totals).toEqual({ ofQueues: 2, ofOthers: 1, streamMessages: 3 });
+  expect((await done(space.measure()))?.owners).toEqual([
+    { kind: 'queue', name: 'q', messages: 2 },
+    { kind: 'group', name: 'g', messages: 1 },
+  ]);
+  const other = (await test.storage.listShards('mqtt/default/streams/')).find((id) => id.endsWith('-jobs')) ?? '';
+  fillDisk();
+  await done(space.dismiss({ ...ends, streams: { ...ends.streams, [other]: 2 } }));
+  for (let round = 0; round < 3; round++) await test.advance('5s');
+  expect(await done(space.measure())).toEqual({ bytes: 0, owners: [] });
+  expect(await test.storage.describeShard(other)).toMatchObject({ logStart: 0, end: 2 });
+  expect(discards.map(({ queue, messages, cause }) => `${queue} ${messages} ${cause}`).sort()).toEqual([
+    '$share/g/mail/+ 1 operator',
+    '$share/q/jobs/+ 2 operator',
+    'reader 1 operator',
+  ]);
+});

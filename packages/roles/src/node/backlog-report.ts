@@ -1,4 +1,4 @@
-// Names the largest and the oldest queues of the cluster, with the commands that free their space.
+// Names the largest and the oldest queues of the cluster and its dead letters, with the commands that free their space.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Config } from '@robustmq/node-runtime';
@@ -13,6 +13,14 @@ import type { Node } from './node.js';
 
 type MeasuredBacklog = Awaited<ReturnType<RunningBroker['admin']['backlogRanking']['find']>>[number];
 
+type DeadLetterUsage = NonNullable<Awaited<ReturnType<RunningBroker['admin']['deadLetterSpace']['measure']>>>;
+
+/** Dead letters are no item, because a node of release 0.14 fails on an unknown kind. */
+interface LocalBacklogs {
+  readonly items: MeasuredBacklog[];
+  readonly deadLetters?: DeadLetterUsage | undefined;
+}
+
 export interface Backlog extends Omit<MeasuredBacklog, 'oldestAtMs'> {
   readonly oldestMessageAgeMs: number;
   readonly advice: string;
@@ -22,6 +30,8 @@ export interface Backlog extends Omit<MeasuredBacklog, 'oldestAtMs'> {
 export interface BacklogReport {
   /** The largest queues and the oldest ones, sorted by size. */
   readonly items: Backlog[];
+  /** Absent unless they take notable space. */
+  readonly deadLetters?: DeadLetterUsage & { readonly command: string };
   readonly unreachableNodes: { readonly nodeId: number; readonly reason: string }[];
 }
 
@@ -54,10 +64,13 @@ export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Pr
   const { clock, config, facts } = node;
   const measured: MeasuredBacklog[] = [];
   const missing = new Map<number, string>();
-  const collect = async (nodeId: number, ask: () => Promise<readonly MeasuredBacklog[]>): Promise<void> => {
+  let deadLetters: DeadLetterUsage | undefined;
+  const collect = async (nodeId: number, ask: () => Promise<LocalBacklogs>): Promise<void> => {
     missing.set(nodeId, 'no response yet');
     try {
-      measured.push(...(await ask()));
+      const answer = await ask();
+      measured.push(...answer.items);
+      deadLetters ??= answer.deadLetters;
       missing.delete(nodeId);
     } catch (error) {
       missing.set(nodeId, errorMessage(error));
@@ -71,14 +84,11 @@ export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Pr
     );
     const requests = brokers.map((peer) =>
       // The response is that of localBacklogs().
-      collect(
-        peer.nodeId,
-        async () => ((await nodes.ask(peer, 'backlogs', {}, timeoutMs)) as { items: MeasuredBacklog[] }).items,
-      ),
+      collect(peer.nodeId, async () => (await nodes.ask(peer, 'backlogs', {}, timeoutMs)) as LocalBacklogs),
     );
     await Promise.all(requests);
   };
-  const local = collect(config.node_id, async () => (await localBacklogs(node)).items);
+  const local = collect(config.node_id, () => localBacklogs(node));
   await waitAtMost(clock, timeoutMs, Promise.allSettled([local, askPeers()]));
   const all = measured
     .map((one) => withRemedy(one, node))
@@ -87,13 +97,23 @@ export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Pr
   const oldest = all.toSorted(byAge).slice(0, LISTED_MAX);
   return {
     items: all.filter((one, rank) => rank < LISTED_MAX || oldest.includes(one)),
+    ...(deadLetters &&
+      deadLetters.bytes >= NOTABLE.bytes && {
+        deadLetters: { ...deadLetters, command: `${node.app.name} queues dismiss --everything` },
+      }),
     unreachableNodes: Array.from(missing, ([nodeId, reason]) => ({ nodeId, reason })),
   };
 }
 
 /** Errors: StorageError. */
-export async function localBacklogs(node: Pick<Node, 'facts'>): Promise<{ items: MeasuredBacklog[] }> {
-  return { items: (await runningBroker(node)?.admin.backlogRanking.find()) ?? [] };
+export async function localBacklogs(node: Pick<Node, 'facts'>): Promise<LocalBacklogs> {
+  const admin = runningBroker(node)?.admin;
+  // An unreadable stream of dead letters must not hide the backlogs.
+  const [items = [], deadLetters] = await Promise.all([
+    admin?.backlogRanking.find(),
+    admin?.deadLetterSpace.measure().catch(() => undefined),
+  ]);
+  return { items, deadLetters };
 }
 
 function withRemedy({ oldestAtMs, ...backlog }: MeasuredBacklog, { app, clock }: ReportingNode): Backlog {
@@ -125,6 +145,21 @@ export function describeBacklogs(
       ? { text: `${text}. ${one.advice}:`, command: one.command }
       : { text: `${text}. ${REMEDIES_BY_KIND[one.kind].delivery}`, command: '' };
   });
+}
+
+/** Describes the space of the dead letters, in the form of describeBacklogs(). */
+export function describeDeadLetterSpace(
+  { deadLetters }: Pick<BacklogReport, 'deadLetters'>,
+  { offersDeletion = true } = {},
+): { readonly text: string; readonly command: string }[] {
+  if (deadLetters === undefined) return [];
+  const { bytes, owners, command } = deadLetters;
+  const named = owners.map(
+    ({ kind, name, messages }) => `${messages.toLocaleString('en-US')} of the ${kind} ${JSON.stringify(name)}`,
+  );
+  const size = `Dead letters and their copies under $refused/ take about ${formatByteSize(bytes)}`;
+  const text = named.length === 0 ? size : `${size}, including ${named.join(', ')}`;
+  return [offersDeletion ? { text: `${text}. To delete them all:`, command } : { text, command: '' }];
 }
 
 /**

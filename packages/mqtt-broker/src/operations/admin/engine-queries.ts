@@ -43,6 +43,7 @@ import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
 import type { Backlog } from '../backlog/backlog.js';
 import type { BacklogRanking } from '../backlog/backlog-ranking.js';
 import { allBacklogs, type BacklogDeps } from '../backlog/backlogs.js';
+import type { DeadLetterSpace } from '../backlog/dead-letter-space.js';
 import type { DeletionPreview } from '../backlog/deletion-preview.js';
 import type { DeletionRecorder } from '../backlog/deletion-recorder.js';
 import type { SizeLimitDetector } from '../backlog/size-limit-detector.js';
@@ -78,6 +79,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly deletionPreview: DeletionPreview;
   readonly offlineSessions: OfflineSessions;
   readonly backlogRanking: BacklogRanking;
+  readonly deadLetterSpace: DeadLetterSpace;
   readonly sizeLimit: SizeLimitDetector;
   readonly groupAdmin: ShareGroupAdmin;
   readonly queues: QueueAdmin;
@@ -218,6 +220,10 @@ export class EngineQueries {
   /** @internal */
   get backlogRanking(): BacklogRanking {
     return this.#deps.backlogRanking;
+  }
+
+  get deadLetterSpace(): DeadLetterSpace {
+    return this.#deps.deadLetterSpace;
   }
 
   /** @internal */

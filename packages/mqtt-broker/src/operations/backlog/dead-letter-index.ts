@@ -35,7 +35,7 @@ interface IndexedShard {
 /** Stands for the owners of dead letters that are not indexed. */
 const UNKNOWN = '$refused';
 const QUEUES_MAX = 2_000;
-/** Per update, which then covers a dead-letter stream of the default size. */
+/** Per update, because requests wait for it. The next one continues. */
 const PAGES_MAX = 512;
 
 export class DeadLetterIndex {

@@ -33,7 +33,7 @@ export const DEAD_LETTER_STREAM: ResolvedStreamPolicy = {
   name: 'refused',
   topicFilter: '$refused/#',
   retentionMs: 30 * 86_400_000,
-  retentionBytes: 64 * 2 ** 20,
+  retentionBytes: 0,
   store: 'strict',
 };
 

@@ -58,7 +58,7 @@ const LOAD_MS_MAX = 2_000;
 const CLOSE_MS_MAX = 1_000;
 /** Requests wait for each other, and so accumulate while storage does not respond. */
 const REQUESTS_MAX = 10_000;
-const DISMISSED = { cause: 'operator', details: 'an operator dismissed dead letters' } as const;
+export const DISMISSED = { cause: 'operator', details: 'an operator dismissed dead letters' } as const;
 
 /** Requests reject with ENGINE_CLOSED, QUEUE_UNAVAILABLE, StorageError or MetaError. */
 export class QueueDeadLetters {
@@ -121,6 +121,12 @@ export class QueueDeadLetters {
     const { queues } = this.#deps.shard;
     const counts = Array.from(queues, ([queue, { all }]) => [queue, all.size - this.retries(queue).total] as const);
     return new Map(counts.filter(([, count]) => count > 0));
+  }
+
+  /** Like counts(), with the stored size, which includes the retried ones. */
+  sizes(): { readonly name: string; readonly messages: number; readonly bytes: number }[] {
+    const { queues } = this.#deps.shard;
+    return Array.from(this.counts(), ([name, messages]) => ({ name, messages, bytes: queues.get(name)?.bytes ?? 0 }));
   }
 
   /** Counts the retried jobs that are not settled. Those that are `stored` are not in the queue's backlog yet. */
@@ -187,6 +193,24 @@ export class QueueDeadLetters {
       if (!dryRun) await this.#discard(queue, entries, DISMISSED).catch(failedHalfway); // it takes several writes
       await this.#deps.shard.catchUp().catch(dryRun ? undefined : failedHalfway);
       return { count: entries.length, skipped: 0, unknownIds };
+    });
+  }
+
+  /** Dismisses the dead letters of all queues, and returns their number. No import runs during `first`. */
+  dismissAll(
+    { dryRun, beforeOffset = Number.POSITIVE_INFINITY }: DismissOptions,
+    first: () => Promise<void>,
+  ): Promise<number> {
+    return this.#request(async () => {
+      await first().catch(dryRun ? undefined : failedHalfway);
+      let count = 0;
+      for (const queue of [...this.#deps.shard.queues.keys()]) {
+        const entries = this.#select(queue, 'all').entries.filter(({ offset }) => offset < beforeOffset);
+        if (!dryRun) await this.#discard(queue, entries, DISMISSED).catch(failedHalfway);
+        count += entries.length;
+      }
+      await this.#deps.shard.catchUp().catch(dryRun ? undefined : failedHalfway);
+      return count;
     });
   }
 

@@ -3,7 +3,6 @@
 
 import type { QueueOptions, StreamPolicy } from '@robustmq/mqtt-broker';
 import type { Config } from '@robustmq/node-runtime';
-import { MiB } from '@robustmq/stdx/byte-size';
 import { quoteFilter } from '@robustmq/stdx/config-entry';
 import { milliseconds } from '@robustmq/stdx/duration';
 import { hasBridges } from '../bridges/bridge-role.js';
@@ -12,7 +11,6 @@ const DEAD_LETTER_STREAM: StreamPolicy = {
   name: 'refused',
   topicFilter: '$refused/#',
   retentionMs: milliseconds('30d'),
-  retentionBytes: 64 * MiB,
 };
 
 const nullIfOff = (value: number | 'off' | undefined) => (value === 'off' ? null : value);

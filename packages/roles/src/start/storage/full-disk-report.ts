@@ -1,7 +1,12 @@
 // Adds the queues that hold the space to the health check of a full storage, and logs them once per incident.
 
 import type { CheckResult } from '@robustmq/node-runtime';
-import { describeBacklogs, mayNameClients, reportBacklogs } from '../../node/backlog-report.js';
+import {
+  describeBacklogs,
+  describeDeadLetterSpace,
+  mayNameClients,
+  reportBacklogs,
+} from '../../node/backlog-report.js';
 import type { Node } from '../../node/node.js';
 
 export const FULL_DISK_POLL_MS = 5_000;
@@ -9,7 +14,7 @@ export const FULL_DISK_POLL_MS = 5_000;
 export class FullDiskReport {
   readonly #node: Node;
   readonly #isFull: () => boolean;
-  /** Describes the largest and the oldest backlog. Empty while the storage has space. */
+  /** Describes the largest and the oldest backlog, and the dead letters. Empty while the storage has space. */
   #text = '';
   #isLogged = false;
   #nextRefreshMs = Number.NEGATIVE_INFINITY;
@@ -27,8 +32,8 @@ export class FullDiskReport {
       this.#isLogged = false;
     } else if (clock.now() >= this.#nextRefreshMs) {
       this.#nextRefreshMs = clock.now() + FULL_DISK_POLL_MS;
-      void reportBacklogs(this.#node, FULL_DISK_POLL_MS).then(({ items }) => {
-        this.#text = describeBacklogs(items)
+      void reportBacklogs(this.#node, FULL_DISK_POLL_MS).then((report) => {
+        this.#text = [...describeBacklogs(report.items), ...describeDeadLetterSpace(report)]
           .map(({ text, command }) => `${text} \`${command}\``)
           .join('. ');
         if (this.#text === '' || this.#isLogged) return;
