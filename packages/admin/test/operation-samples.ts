@@ -222,6 +222,7 @@ const CLUSTER: Samples = {
   },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
+  rejectHeldMessages: ofBridge,
   getBacklogs: { input: {} },
   listShareGroups: { input: {} },
   declareQueue: { input: { group: 'workers', topicFilter: 'jobs/#' } },

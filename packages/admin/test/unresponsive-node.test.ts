@@ -88,7 +88,7 @@ const OTHERS = `start, stop, version, service, dashboard, reload, import, publis
   acls delete, bans add, bans delete, tokens add, tokens delete, clients kick, clients delete, clients prune,
   clients rewind, queues add, queues delete, queues retry, queues dismiss, groups declare, groups delete,
   groups resend, retained delete, bridges check, bridges retry, bridges resend, bridges deliver, bridges discard,
-  bridges import, silent forget, silent resume, losses confirm, nodes drain, nodes resume, nodes balance,
+  bridges reject, bridges import, silent forget, silent resume, losses confirm, nodes drain, nodes resume, nodes balance,
   nodes forget, nodes delete, members add, members update, members remove, members transfer-leadership,
   meta snapshot, meta repair, meta restore, journal drain, journal serve, journal set-replication-factor,
   journal rebalance, backups add, backups check`.split(/,\s+/);

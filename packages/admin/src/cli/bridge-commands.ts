@@ -48,6 +48,14 @@ export const bridgeCommands: readonly AdminCommand[] = [
       ),
   }),
   serverCommand({
+    typed: 'bridges reject <name>',
+    about: 'end the hold of a bridge by turning its held messages into dead letters',
+    args: NAME_ARG,
+    examples: [{ typed: 'bridges reject erp', does: 'continue after a long run of messages that the target rejects' }],
+    run: async ({ name }, { client, report }) =>
+      report(await client.call((await operations()).rejectHeldMessages, { name })),
+  }),
+  serverCommand({
     typed: 'bridges deliver <name>',
     about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
     args: { name: FORMER_NAME },

@@ -239,6 +239,7 @@ export const bridgeOperations = {
   getBridge,
   retryBridge,
   resendDeadLetters,
+  rejectHeldMessages,
   assignBridgeQueue,
   deleteBridgeQueue,
 };
