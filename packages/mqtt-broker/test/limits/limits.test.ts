@@ -364,6 +364,18 @@ describe('A limit on', () => {
     expect(await retainedIn(at.broker)).toEqual(['earlier']);
   });
 
+  it('retained messages closes 50 MQTT 3 connections a second, because each returns at once', async () => {
+    await using at = await start({ engine: { retainedMessagesMax: 0 } });
+    const devices = await Promise.all(Array.from({ length: 20 }, () => at.broker.connect({ version: 4 })));
+    for (const device of devices) device.publish({ topicName: 'a', payload: 'x', retain: true, qos: 1 });
+    const closedAfter = async (ms: number) => {
+      await at.broker.idle();
+      await at.broker.advance(ms);
+      return devices.filter(({ isOpen }) => !isOpen).length;
+    };
+    expect([await closedAfter(0), await closedAfter(100), await closedAfter(300)]).toEqual([1, 6, 20]);
+  });
+
   it("retained messages refuses an application's message, and records a will, which is only delivered", async () => {
     await using at = await start({ engine: { retainedBytesMax: 80 } });
     const { broker } = at.broker;

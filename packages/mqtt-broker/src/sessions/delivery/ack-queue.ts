@@ -40,7 +40,7 @@ export class AckQueue implements OrderedAcks {
    * must not be stored before the resend.
    */
   refusal: unknown;
-  /** A failed ack that waits for the client's throttled input. */
+  /** A failed ack that waits, for the client's throttled input or for its turn. */
   declare private withheld?: PendingAck | undefined;
   /** Called when the last queued ack has been written. `hasRefused`: storage rejected one of the packets. */
   declare onEmpty?: (hasRefused: boolean) => void;
@@ -156,6 +156,15 @@ export class AckQueue implements OrderedAcks {
     if (this.version === 5 && this.refusal !== undefined && this.withheld === undefined)
       this.#withholdIfThrottled(ack, reason);
     this.release();
+  }
+
+  /** Holds back a queued ack, and those after it, until the returned function is called. */
+  withhold(ack: PendingAck): () => void {
+    this.withheld = ack;
+    return () => {
+      this.withheld = undefined;
+      this.release();
+    };
   }
 
   /** Throttled packets were sent before the client could see the refusal, so it must last until they are read. */
