@@ -22,12 +22,24 @@ it.each([
   ],
   ['json.p', '{"p": [123456789.123456789, -1e400]}', '[123456789.123456789,-1e400]'],
   ['json.p', '{"p": 12345678901234567890}', '12345678901234567890'],
-  ['json.p', '\ufeff{"p": 1}\0\0', '1'],
-  ['json', '\ufeff[2]\0', '[2]'],
-  ['payload', '21.5\0', '"21.5"'],
   ['id', '', '"history-7"'],
   ['json.p.length', '{"p": 12345678901234567890}', 'null'],
 ])('%s of %s is %s', (path, payload, value) => {
+  expect(valueIn(payload, path)).toBe(value);
+});
+
+it('an array of times in the syntax of PostgreSQL is not taken for a time with a zone', () => {
+  const literal = '{"2026-07-01 12:00:00"}';
+  const TIMESTAMP_ARRAY = 1115;
+  const row = new ColumnMapping({ a: `\${payload}` }).rowOf(sinkMessage(literal), [TIMESTAMP_ARRAY]);
+  expect(JSON.parse(row)).toEqual({ a: literal });
+});
+
+it.each([
+  ['json.p', '\ufeff{"p": 1}\0\0', '1'],
+  ['json', '\ufeff[2]\0', '[2]'],
+  ['payload', '21.5\0', '"21.5"'],
+])('%s omits final NULs and a byte-order mark', (path, payload, value) => {
   expect(valueIn(payload, path)).toBe(value);
 });
 

@@ -67,6 +67,7 @@ function fromNumber(text: string, type: number): string | Problem | undefined {
 
 /** Returns undefined for a text that has no zone, is in UTC, or is left for PostgreSQL to reject. */
 function inUtc(text: string): string | Problem | undefined {
+  if (text.startsWith('{')) return undefined; // an array in the syntax of PostgreSQL
   const extended = text.replace(BASIC_DATE_AND_TIME, '$1-$2-$3T$4:$5:$6').replace(/:(?=[Z+-]|$)/i, '');
   const [, date = '', hours, minutes, seconds = ':00', zone = ''] = DATE_AND_TIME.exec(extended) ?? [];
   if (NO_OFFSET.test(zone)) return undefined;
