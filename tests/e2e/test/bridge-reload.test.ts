@@ -86,3 +86,19 @@ it('a cluster adds, changes and removes bridges under traffic, beside a broker w
   const health = async () => (await fetch(`http://${cluster.http.get(3)}/health/ready`)).text();
   await eventually(async () => expect(await health()).toContain('no node runs the bridge lost'), { timeoutMs: 30_000 });
 }, 120_000);
+
+it('a rename that would abandon an inbound queue waits for a confirmation', async () => {
+  await using cluster = await ServingTogether.prepare([1]);
+  const file = `${cluster.directory}/own.toml`;
+  const table = (name: string) => `[bridges.${name}]\nurl = "mqtt://127.0.0.1:1"\nin = ["down/#"]\n`;
+  await writeFile(file, table('old'));
+  await cluster.run(1, {}, { args: ['--config', file] });
+  const run = (...args: string[]) => runCommand([...args, '--data-path', cluster.pathOf(1)]);
+  const names = async () =>
+    JSON.parse((await run('bridges', 'list', '--json')).stdout).map(({ name }: { name: string }) => name);
+  await writeFile(file, table('new'));
+  expect((await run('reload', '--no-json')).stdout).toContain('it may delete messages: bridges.old, bridges.new');
+  expect(await names()).toEqual(['old']);
+  await run('reload', '--yes');
+  await eventually(async () => expect(await names()).toEqual(['new']));
+}, 60_000);
