@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { runAccountingHistory } from './accounting-history.js';
 import { runBacklogHistory } from './backlog-history.js';
 import { runChangeHistory } from './change-history.js';
 import { runFailoverHistory } from './failover-history.js';
@@ -41,6 +42,14 @@ it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
   'history %i of retained values on both sides keeps the last write',
   async (seed) => {
     expect(await runRetainedHistory(seed)).toBe(undefined);
+  },
+  60_000,
+);
+
+it.each(Array.from({ length: 24 }, (_, n) => n + 5))(
+  'history %i of overlapping streams, expiry and conflicts accounts for every message',
+  async (seed) => {
+    expect(await runAccountingHistory(seed)).toBe(undefined);
   },
   60_000,
 );

@@ -92,15 +92,15 @@ describe.each(['broker', 'sink', 'database'] as const)('a bridge to a %s', (targ
 });
 
 it('a database gets no row twice from a wide filter after a crash', async () => {
-  const config = { out: ['t/+/1'], streams: STREAMS };
-  await using edge = await ChangingEdge.start('database', config);
+  await using edge = await ChangingEdge.start('database', { out: ['t/+/1'], streams: STREAMS });
   await edge.drain();
   const owed: string[] = [];
   for (let round = 0; round < 3; round++) {
     for (const topic of TOPICS.slice(0, 2)) await edge.publish(topic, round);
     owed.push(`t/acme/1 ${round}`, `t/globex/1 ${round}`);
     await edge.two.idle();
-    await edge.restartWith(config, 'kill');
+    await edge.two.edge.kill();
+    await edge.drain();
   }
   expect(byTopic(await edge.drain())).toEqual(byTopic(owed));
 });

@@ -1,5 +1,6 @@
 // Runs random histories of two brokers with a bridge between them.
 
+import { runAccountingHistory } from '../../../packages/bridges/test/accounting-history.js';
 import { runBacklogHistory } from '../../../packages/bridges/test/backlog-history.js';
 import { runChangeHistory } from '../../../packages/bridges/test/change-history.js';
 import { runFailoverHistory } from '../../../packages/bridges/test/failover-history.js';
@@ -13,7 +14,8 @@ await runSeeds(async ({ seed }) => {
     (await runChangeHistory(seed)) ??
     (await runBacklogHistory(seed)) ??
     (await runFailoverHistory(seed)) ??
-    (await runRetainedHistory(seed));
+    (await runRetainedHistory(seed)) ??
+    (await runAccountingHistory(seed));
   const violation = await all().catch((error: unknown) => String(error));
   return { seed, trace: 0, simulatedMs: 0, faults: {}, violation };
 });

@@ -32,9 +32,11 @@ const checksumOf = ({ topicName, payload }: Content): string => (crc32(payload, 
 
 /** Returns the path that the message itself has taken. */
 export function pathOf(packet: PublishPacket): Path {
+  const userProperties = packet.properties?.userProperties;
+  if (userProperties === undefined) return NEW_PATH;
   const passed: string[] = [];
   let check: string | undefined;
-  for (const [name, value] of packet.properties?.userProperties ?? [])
+  for (const [name, value] of userProperties)
     if (name === BRIDGE_PATH) passed.push(value);
     else if (name === BRIDGE_CHECK) check = value;
   if (passed.length === 0 && check === undefined) return NEW_PATH;
