@@ -223,6 +223,7 @@ export function createSessionComponents(
     wills,
     presence: presence.reporter,
     takeover: clientIdTakeover,
+    whileDeleting: (session, cause, remove) => deletions.whileSessionIsDeleted(session, cause, remove),
     onDeleting: (session, cause) => deletions.beforeSessionEnds(session, cause),
     onReleasing: (session, peers) => {
       if (peers.haveFilters) retention.beforeHandover(session); // otherwise this copy of the queue may be stale

@@ -5,9 +5,11 @@ import { MetaError } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Discard } from '../../src/index.js';
+import { BacklogCounter } from '../../src/operations/backlog/backlog-counter.js';
 import { PacketType } from '../../src/protocol/packets.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
 import { Qos2SessionLog } from '../../src/sessions/state/qos2-session-log.js';
+import { SessionStore } from '../../src/sessions/state/session-store.js';
 import { DeletionStore } from '../../src/storage/losses/deletion-store.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/test-broker.js';
 import type { ConnectFields, TestClient } from '../../src/testing/test-client.js';
@@ -104,6 +106,51 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   await test.broker.reconfigure({ rules, limits: {} });
   expect(await respond(await resume('billing'))).toBe(3);
   expect(await recorded()).toEqual(['billing 3 revoked!']);
+});
+
+describe('The record of a deleted session', () => {
+  it.each([
+    ['cleanStart', () => test.connect({ clientId: 'c' })],
+    ['sessionExpired', () => test.advance('5s')],
+    ['operator!', () => Promise.all([void test.broker.admin.disconnectClient('c', 'session'), test.idle()])],
+  ])('survives a crash before its messages are counted: %s', async (cause, end) => {
+    await start();
+    await offline('c', 'a', expiring(5));
+    await publish(3, ['a']);
+    const count = jest.spyOn(BacklogCounter.prototype, 'count').mockReturnValue(new Promise(() => {}));
+    await end();
+    await test.idle();
+    await test.kill();
+    count.mockRestore();
+    const records = await new DeletionStore(test.meta).list('all');
+    expect(records).toMatchObject([{ isExact: false, queues: [{ name: 'c', messages: 3 }] }]);
+    expect(await recorded()).toEqual([`c 3 ${cause}`]);
+  });
+
+  it('is stored before the session is deleted, and withdrawn if that fails', async () => {
+    await start();
+    await offline('c', 'a', expiring(5));
+    await publish(3, ['a']);
+    const before: unknown[] = [];
+    const remove = jest.spyOn(SessionStore.prototype, 'remove').mockImplementation(async () => {
+      before.push(...(await new DeletionStore(test.meta).list('all')));
+      throw new MetaError('UNAVAILABLE', 'down');
+    });
+    await pass(7);
+    expect([before, await new DeletionStore(test.meta).list('all')]).toMatchObject([[{ messages: 3 }], []]);
+    remove.mockRestore();
+    expect(await recorded()).toEqual(['c 3 sessionExpired']);
+  });
+
+  it('does not prevent the deletion if it cannot be stored', async () => {
+    await start();
+    await offline('c', 'a');
+    await publish(3, ['a']);
+    const replace = jest.spyOn(DeletionStore.prototype, 'replace').mockRejectedValue(new MetaError('NO_SPACE', 'full'));
+    await test.connect({ clientId: 'c' });
+    replace.mockRestore();
+    expect(await recorded()).toEqual(['c 3 cleanStart']);
+  });
 });
 
 it('names both possible causes for queued messages that vanish while their broker is down', async () => {

@@ -96,6 +96,7 @@ beforeEach(() => {
     },
     wills,
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } }),
+    whileDeleting: (_session, _cause, remove) => remove(),
     onDeleting: () => {},
     onReleasing: () => {},
     rewinder: { complete: step('rewind', 'rewind') },

@@ -112,6 +112,8 @@ interface SessionLifecycleDeps extends SessionExpiryDeps {
   readonly sessionLog: Pick<Qos2SessionLog, 'appendState'>;
   readonly recordCleanup: StaleRecordCleanup;
   readonly pendingWrites: PendingWrites;
+  /** Runs `remove` once a crash would leave a record of the session's queue. */
+  readonly whileDeleting: (session: Session, cause: DiscardCause, remove: () => Promise<void>) => Promise<void>;
   /** Called while the session still has its queue. */
   readonly onDeleting: (session: Session, cause: DiscardCause) => void;
   readonly onReleasing: (session: Session, peers: MigrationKnowledge) => void;
@@ -725,7 +727,7 @@ export class SessionLifecycle {
   async #deleteRecord(session: Session): Promise<'nothing' | 'metadata'> {
     if (session.lifetime === 'transient' || !session.hasRecord) return 'nothing';
     try {
-      await session.writer.remove();
+      await this.#removeRecord(session, 'sessionExpired');
     } catch (error) {
       const fields = { clientId: session.clientId, error: errorMessage(error) };
       this.#refusals.log(fields, 'the end of a session could not be recorded; retrying');
@@ -743,7 +745,7 @@ export class SessionLifecycle {
   async discard(session: Session, cause: DiscardCause = 'sessionEnded'): Promise<void> {
     await this.#wills.publish(session, () => this.#onWillDone(session));
     if (session.durable !== undefined && session.hasRecord)
-      await session.writer.remove().catch((error: unknown) => {
+      await this.#removeRecord(session, cause).catch((error: unknown) => {
         if (isFenced(error)) this.release(session); // its cursors belong to a peer
         if (!isTransient(error)) return; // a peer owns the record, or it is unreadable
         this.#uncertainEnds.set(session, cause);
@@ -751,6 +753,11 @@ export class SessionLifecycle {
         throw error;
       });
     if (session.phase !== 'ended') await this.#erase(session, cause);
+  }
+
+  #removeRecord(session: Session, cause: DiscardCause): Promise<void> {
+    const hasEnded = isOver(session) && !this.#elapsedSeconds.has(session);
+    return this.#deps.whileDeleting(session, hasEnded ? 'sessionEnded' : cause, () => session.writer.remove());
   }
 
   #recordDiscards(session: Session, cause: DiscardCause): void {

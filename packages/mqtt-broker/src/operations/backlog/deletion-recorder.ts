@@ -1,5 +1,6 @@
 // Drops the backlog of a session, a subscription or a share group that ends, and passes the number of its messages to
-// the DiscardRecorder. They are counted in the background, so that no deletion waits for storage.
+// the DiscardRecorder. They are counted in the background, so that no deletion waits for storage. A session's deletion
+// waits only for a provisional record, which needs no read.
 
 import { at } from '@robustmq/stdx/at';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
@@ -23,7 +24,16 @@ import { DISCARD_CAUSES, type DiscardCause, isDiscardCause } from '../../storage
 import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
 import { ALL, type Includes, type Owed } from './backlog.js';
 import { BacklogCounter, type Countable, type MessageCount } from './backlog-counter.js';
-import { isEmpty, matching, mayArrive, narrowed, offsetsIn, outside, portionsBetween } from './backlog-portions.js';
+import {
+  isEmpty,
+  matching,
+  mayArrive,
+  merged,
+  narrowed,
+  offsetsIn,
+  outside,
+  portionsBetween,
+} from './backlog-portions.js';
 import { type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
 import { endsWithConnection } from './deletion-preview.js';
 import { GroupBacklog } from './group-backlog.js';
@@ -94,15 +104,50 @@ export class DeletionRecorder {
   beforeSessionEnds(session: Session, given: Reason): void {
     if (this.#endedSessions.has(session)) return;
     if (!isDiscardCause(given)) this.#endedSessions.add(session);
-    const { log, discards, sessionExpirySecondsMax } = this.#deps;
-    const { clientId, delivery, expirySeconds } = session;
-    const reason =
-      given === 'sessionExpired' && expirySeconds === sessionExpirySecondsMax ? 'sessionExpiryLimit' : given;
+    const { log, discards } = this.#deps;
+    const { clientId, delivery } = session;
+    const reason = this.#reasonFor(session, given);
+    // An operator's deletion drops the queue first, so whileSessionIsDeleted() would find nothing.
+    if (!isDiscardCause(given)) this.#recordProvisionally(session, reason, Promise.resolve());
     this.#explainRemoval(session, session.subscriptions.values(), reason);
     if (session.lifetime === 'transient' && isDiscardCause(reason)) {
       const messages = delivery.waiting.messages + (delivery.cleared ?? 0);
       discards.record({ queue: clientId, cause: reason, messages });
     } else for (const backlog of backlogsOf(session, log)) this.#add(reason, clientId, backlog.drop(ALL));
+  }
+
+  /**
+   * Runs `remove`, which deletes the stored session, once a crash would leave a record of its queue. If it succeeds,
+   * beforeSessionEnds() must follow in the same iteration of the event loop.
+   */
+  whileSessionIsDeleted(session: Session, cause: DiscardCause, remove: () => Promise<void>): Promise<void> {
+    const { log, discards } = this.#deps;
+    let onEnded = (): void => {};
+    const ended = new Promise<void>((resolve) => {
+      onEnded = resolve;
+    });
+    const isRecorded =
+      this.#endedSessions.has(session) || this.#recordProvisionally(session, this.#reasonFor(session, cause), ended);
+    if (!isRecorded) return remove();
+    // A write that takes longer still reaches the metadata first.
+    return waitAtMost(log.clock, WAIT_MS_MAX, discards.provisionalSettled()).then(remove).finally(onEnded);
+  }
+
+  /** Returns false if the session has no queue to lose. The record stays until its count, which follows `ended`. */
+  #recordProvisionally(session: Session, reason: Reason, ended: Promise<void>): boolean {
+    const { log, discards } = this.#deps;
+    if (session.durable === undefined) return false;
+    const { portions, unlogged } = merged(backlogsOf(session, log).map((backlog) => backlog.owed(ALL)));
+    const messages = offsetsIn(portions, log.counter) + unlogged.length;
+    if (messages === 0) return false;
+    const counted = ended.then(() => nextTurn(log.clock)).then(() => this.counted());
+    discards.recordProvisionally({ queue: session.clientId, ...describe(reason), messages }, counted);
+    return true;
+  }
+
+  #reasonFor({ expirySeconds }: Session, given: Reason): Reason {
+    const isAtLimit = given === 'sessionExpired' && expirySeconds === this.#deps.sessionExpirySecondsMax;
+    return isAtLimit ? 'sessionExpiryLimit' : given;
   }
 
   beforeDisconnect(clientId: string, cause: string): void {
@@ -237,7 +282,9 @@ export class DeletionRecorder {
     await waitAtMost(
       log.clock,
       WAIT_MS_MAX,
-      this.counted().then(() => discards.flush()),
+      this.counted()
+        .then(() => discards.flush())
+        .then(() => discards.provisionalSettled()),
     );
   }
 
@@ -330,10 +377,13 @@ export class DeletionRecorder {
     { messages, isExact }: MessageCount,
     atMs = this.#deps.log.clock.wallTime(),
   ): void {
-    const cause = causeOf(reason);
-    const details = cause === reason ? DISCARD_CAUSES[cause].details : reason;
-    this.#deps.discards.record({ queue, cause, details, messages, isExact, atMs, isPersistent: true });
+    this.#deps.discards.record({ queue, ...describe(reason), messages, isExact, atMs, isPersistent: true });
   }
+}
+
+function describe(reason: Reason): { readonly cause: DiscardCause; readonly details: string } {
+  const cause = causeOf(reason);
+  return { cause, details: cause === reason ? DISCARD_CAUSES[cause].details : reason };
 }
 
 function causeOf(reason: Reason): DiscardCause {

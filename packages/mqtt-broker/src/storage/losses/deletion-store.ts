@@ -52,7 +52,7 @@ export const sumOf = (items: readonly Counted[]): number => items.reduce((sum, {
 export const largest = <Item extends Counted>(items: Iterable<Item>, count: number): Item[] =>
   [...items].sort((one, other) => other.messages - one.messages).slice(0, count);
 
-function mergeDeletions(first: Deletion, second: Deletion): Deletion {
+export function mergeDeletions(first: Deletion, second: Deletion): Deletion {
   const byName = new Map<string, number>();
   for (const { name, messages } of [...first.queues, ...second.queues])
     byName.set(name, messages + (byName.get(name) ?? 0));
@@ -110,8 +110,7 @@ export class DeletionStore {
 
   /** Like add(), but absorbs the record with the key `previous` if its entries fit. Returns the new record's key. */
   async append(deletion: Deletion, writer: string, previous: string | undefined): Promise<string> {
-    const prefix = deletion.isRoutine ? this.#routinePrefix : this.#prefix;
-    const key = `${prefix}${String(Math.floor(deletion.atMs)).padStart(15, '0')}-${writer}`;
+    const key = this.#keyOf(deletion, writer);
     const isNew = unchanged(key, undefined);
     const found = previous === undefined ? undefined : await this.#meta.get(previous);
     const both = found && extended(decode(found), deletion);
@@ -123,8 +122,25 @@ export class DeletionStore {
       if (succeeded) return key;
     }
     await this.#meta.transact({ when: [isNew], then: [{ put: { key, value: encode(deletion) } }] });
-    await this.#mergeOldest(prefix).catch(() => {}); // the next record tries again
+    await this.#mergeOldest(this.#prefixOf(deletion)).catch(() => {}); // the next record tries again
     return key;
+  }
+
+  /** Writes a record, or overwrites the one with the same time and writer. */
+  async replace(deletion: Deletion, writer: string): Promise<void> {
+    await this.#meta.put(this.#keyOf(deletion, writer), encode(deletion));
+  }
+
+  async remove(deletion: Deletion, writer: string): Promise<void> {
+    await this.#meta.delete({ key: this.#keyOf(deletion, writer) });
+  }
+
+  #prefixOf({ isRoutine }: Deletion): string {
+    return isRoutine ? this.#routinePrefix : this.#prefix;
+  }
+
+  #keyOf(deletion: Deletion, writer: string): string {
+    return `${this.#prefixOf(deletion)}${String(Math.floor(deletion.atMs)).padStart(15, '0')}-${writer}`;
   }
 
   /** Adds to one record per `subject`, for a cause that keeps deleting. Returns false after a concurrent change. */

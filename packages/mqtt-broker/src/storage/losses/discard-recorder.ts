@@ -1,6 +1,7 @@
 // Records every discard: counts it by cause, tells the application, and writes it to the list of losses.
 //
 // No discard waits for its record. Records are batched and written about once per second, so a crash loses the latest.
+// The deletion of a session is covered meanwhile by an upper bound (provisional-records.ts).
 // While the metadata is unavailable, the batches keep their totals and their largest queues.
 
 import { setMaxListeners } from 'node:events';
@@ -13,11 +14,12 @@ import { retry } from '@robustmq/stdx/retry';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type Deletion, type DeletionStore, ENTRIES_MAX, largest, QUEUES_MAX, sumOf } from './deletion-store.js';
 import { DISCARD_CAUSES, type Discard, type DiscardCause, isRoutine } from './discard.js';
+import { ProvisionalRecords } from './provisional-records.js';
 
 interface DiscardRecorderDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly store: Pick<DeletionStore, 'append'>;
+  readonly store: Pick<DeletionStore, 'append' | 'replace' | 'remove'>;
   /** Distinguishes this broker's records from those of its peers. */
   readonly epoch: number;
   /** The routine discards of a clean session are not written. */
@@ -63,6 +65,9 @@ export class DiscardRecorder {
   readonly #unannounced = new Map<string, Discard>();
   readonly #writes = new SerialQueue();
   readonly #closed = new AbortController();
+  readonly #provisional: ProvisionalRecords;
+  /** Withdraws the provisional records that the unwritten batches replace. */
+  readonly #withdrawals: (() => void)[] = [];
   #nextWrite: Promise<void> | undefined;
   #timer: Timer | undefined;
   #writtenAtMs = Number.NEGATIVE_INFINITY;
@@ -72,6 +77,7 @@ export class DiscardRecorder {
     this.#deps = deps;
     this.#warnings = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', windowMs: 60_000 });
     setMaxListeners(0, this.#closed.signal); // one for each batch
+    this.#provisional = new ProvisionalRecords({ ...deps, closed: this.#closed.signal });
   }
 
   record(report: DiscardReport): void {
@@ -88,6 +94,31 @@ export class DiscardRecorder {
       Math.max(GATHER_MS, this.#writtenAtMs + WRITE_INTERVAL_MS - clock.now()),
       () => void this.flush(),
     );
+  }
+
+  /** Stores an upper bound of a discard, until `replaced` has resolved and the discards up to then are written. */
+  recordProvisionally(
+    { queue, cause, details, messages }: Pick<Discard, 'queue' | 'cause' | 'details' | 'messages'>,
+    replaced: Promise<void>,
+  ): void {
+    const withdraw = this.#provisional.add({
+      atMs: this.#deps.clock.wallTime(),
+      cause: details,
+      code: cause,
+      isRoutine: isRoutine(cause, queue),
+      messages,
+      isExact: false,
+      queues: [{ name: shortText(queue), messages }],
+    });
+    void replaced.then(() => {
+      if (this.#batches.size > 0) this.#withdrawals.push(withdraw);
+      else void this.#writes.settled().then(withdraw);
+    });
+  }
+
+  /** Resolves when the provisional records so far are stored or removed, or that has failed. */
+  provisionalSettled(): Promise<void> {
+    return this.#provisional.settled();
   }
 
   /** Resolves when all discards so far are written. Never rejects. */
@@ -136,7 +167,9 @@ export class DiscardRecorder {
     const batches = [...this.#batches];
     this.#batches.clear();
     if (batches.length > 0) this.#writtenAtMs = this.#deps.clock.now();
+    const withdrawals = this.#withdrawals.splice(0);
     await Promise.all(batches.map(([key, batch]) => this.#write(key, batch)));
+    for (const withdraw of withdrawals) withdraw();
   }
 
   async #write(key: string, batch: Batch): Promise<void> {
