@@ -111,6 +111,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     traces,
     discards,
     onUnreadable: (client, topicName, at) => later.deletions().onUnreadable(client, topicName, at),
+    onUnreadableLive: (client, message) => later.deletions().onUnreadableLive(client, message),
   });
   // The memory budget of the queues.
   const queueBudget = new QueueMemoryBudget(

@@ -5,7 +5,7 @@ import { CursorCommitter } from '../../src/sessions/state/cursor-committer.js';
 import { SessionStore } from '../../src/sessions/state/session-store.js';
 import { GroupCoordinator } from '../../src/share-groups/coordinator/group-coordinator.js';
 import { DeletionStore } from '../../src/storage/losses/deletion-store.js';
-import { Cluster, threeBrokers } from '../support/cluster-fixture.js';
+import { Cluster, hold, threeBrokers } from '../support/cluster-fixture.js';
 import { ScriptedClient } from '../support/scripted-client.js';
 
 const GROUP = '$share/workers/jobs/#';
@@ -218,5 +218,41 @@ it('messages in flight that a peer may have taken with an unconfirmed move are n
   expect(moved.payloads).toEqual(['x']);
   expect(await new DeletionStore(cluster.meta).list('all')).toMatchObject([
     { code: 'unsubscribed', queues: [{ name: 'pump', messages: 1, isExact: false }] },
+  ]);
+});
+
+it('a message that a peer has acknowledged just before a rule denies it is recorded, and a later one is not', async () => {
+  const cluster = new Cluster();
+  await using _cluster = { [Symbol.asyncDispose]: () => cluster.close() };
+  let denied = '';
+  const rulesDenying = (topic: string) => ({
+    maySubscribe: () => 'allow' as const,
+    mayRead: (_: unknown, topicName: string) => (topicName === topic ? ('deny' as const) : ('allow' as const)),
+  });
+  cluster.permissions = {
+    changes: 0,
+    mayPublish: () => 'allow',
+    maySubscribe: () => 'allow',
+    mayRead: (client, topicName) => rulesDenying(denied).mayRead(client, topicName),
+    readsPart: () => true,
+    snapshot: () => rulesDenying(denied),
+  };
+  const [a, b] = [await cluster.start(1), await cluster.start(2)];
+  const client = await cluster.connect(b, session('pump'));
+  client.subscribe('jobs/#', { qos: 1 });
+  await cluster.pass(100);
+  const publish = (payload: string) =>
+    cluster.during(a.engine.publish({ topicName: 'jobs/1', payload: Buffer.from(payload), qos: 1, retain: false }));
+  const resumeReads = [hold(b, 'endsWaitFor'), hold(b, 'readsWaitFor')];
+  await publish('before');
+  denied = 'jobs/1';
+  b.engine.admin.deletions.onRulesChanged();
+  for (const resume of resumeReads) resume();
+  await cluster.pass(1000);
+  await publish('after');
+  for (let step = 0; step < 20; step++) await cluster.pass(100);
+  expect(client.payloads).toEqual([]);
+  expect(await new DeletionStore(cluster.meta).list('all')).toMatchObject([
+    { code: 'revoked', queues: [{ name: 'pump', messages: 1 }] },
   ]);
 });

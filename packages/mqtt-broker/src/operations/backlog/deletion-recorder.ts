@@ -11,6 +11,7 @@ import type { ClientIdentity } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import { type CurrentPermissions, identityOf } from '../../access/policy-permissions.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
+import type { Message } from '../../protocol/message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import type { ReplayCursor } from '../../publishing/streams/replay-cursor.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';
@@ -54,6 +55,12 @@ type ReadRules = Pick<Acl, 'mayRead' | 'maySubscribe'>;
 /** A cause, or the description of an operator's change. Brokers send it to the group coordinator as text. */
 type Reason = DiscardCause | (string & {});
 
+/** When permissions were replaced: the offsets up to which this broker had dispatched, and the time. */
+interface Replaced {
+  readonly ends: readonly number[];
+  readonly atMs: number;
+}
+
 interface DeletedQueue extends Countable {
   readonly isUpperBound: boolean;
   readonly name: string;
@@ -84,13 +91,14 @@ export class DeletionRecorder {
   #mayRead = true;
   /** From then on, a deletion may get no record. */
   isClosing = false;
-  /** Earlier access rules, each with the log ends at which it was replaced. */
-  #earlierRules: readonly { readonly rules: ReadRules; readonly ends: readonly number[] }[] = [];
+  /** Earlier access rules, oldest first. */
+  #earlierRules: readonly (Replaced & { readonly rules: ReadRules })[] = [];
   #rules: ReadRules | undefined;
   /** By shard. Earlier messages may have been queued under rules that this process does not know. */
   #rulesKnownFrom: readonly number[];
-  /** The previous login of a session, if it had other permissions, and the log ends at which it was replaced. */
-  readonly #earlierLogins = new WeakMap<Session, { client: ClientIdentity; ends: readonly number[] }>();
+  /** The previous login of a session, if it had other permissions. */
+  readonly #earlierLogins = new WeakMap<Session, Replaced & { readonly client: ClientIdentity }>();
+  #lastReplacedMs = Number.NEGATIVE_INFINITY;
   #counter: BacklogCounter | undefined;
   readonly #counts = new SerialQueue();
 
@@ -205,8 +213,8 @@ export class DeletionRecorder {
     // A partly readable subscription is not owed its other topics. One that was denied as a whole misses all of them.
     const wasOwed = (topic: string, at?: StoredAt): boolean => {
       if (!at || at.offset < (this.#rulesKnownFrom[at.shard] ?? 0)) return true;
-      if (this.#wasReadable(client, topic, at) ?? true) return true;
-      const rules = this.#earlierRules.find(({ ends }) => at.offset < (ends[at.shard] ?? 0))?.rules;
+      if (this.#wasReadable(client, topic, laterThan(at)) ?? true) return true;
+      const rules = this.#earlierRules.find(laterThan(at))?.rules;
       return ended.some(
         ({ target: { kind, filter }, record }) =>
           kind === 'plain' && topicMatches(filter, topic) && rules?.maySubscribe(client, filter, record) === 'deny',
@@ -257,23 +265,37 @@ export class DeletionRecorder {
 
   /** A partly readable subscription skips messages all the time. That is routine unless earlier rules allowed them. */
   onUnreadable(client: ClientIdentity, topicName: string, at: StoredAt): void {
-    const cause = this.#wasReadable(client, topicName, at) ? 'revoked' : 'notAuthorized';
+    const cause = this.#wasReadable(client, topicName, laterThan(at)) ? 'revoked' : 'notAuthorized';
     const isUnknown = cause === 'notAuthorized' && at.offset < (this.#rulesKnownFrom[at.shard] ?? 0);
     this.#deps.discards.record({ queue: client.clientId, cause, ...(isUnknown && { details: EARLIER_RULES_UNKNOWN }) });
   }
 
+  /** A live message is in no queue, but a peer may have acknowledged it while the client could still read it. */
+  onUnreadableLive(client: ClientIdentity, { topicName, publishedAtMs }: Message): void {
+    const precedes = (atMs: number): boolean => publishedAtMs <= atMs + CLOCK_SKEW_MS;
+    if (!precedes(this.#lastReplacedMs) || !this.#hasPeers) return;
+    if (this.#wasReadable(client, topicName, ({ atMs }) => precedes(atMs)))
+      this.#deps.discards.record({ queue: client.clientId, cause: 'revoked', isExact: false });
+  }
+
+  #replacedNow(): Replaced {
+    const { clock, ends } = this.#deps.log;
+    this.#lastReplacedMs = clock.wallTime();
+    return { ends: ends(), atMs: this.#lastReplacedMs };
+  }
+
   onLoginChanged(session: Session, previous: string | undefined): void {
     const client = identityOf({ clientId: session.clientId, username: session.username, loginPermissions: previous });
-    this.#earlierLogins.set(session, { client, ends: this.#deps.log.ends() });
+    this.#earlierLogins.set(session, { client, ...this.#replacedNow() });
   }
 
   onRulesChanged(): void {
-    const { permissions, log } = this.#deps;
+    const { permissions } = this.#deps;
     const rules = this.#rules;
     this.#rules = permissions.snapshot?.();
     if (rules === undefined) return;
     this.#rulesKnownFrom = this.#earlierRules.at(-RULE_VERSIONS_MAX)?.ends ?? this.#rulesKnownFrom;
-    this.#earlierRules = [...this.#earlierRules, { rules, ends: log.ends() }].slice(-RULE_VERSIONS_MAX);
+    this.#earlierRules = [...this.#earlierRules, { rules, ...this.#replacedNow() }].slice(-RULE_VERSIONS_MAX);
   }
 
   /** Resolves when all deletions so far are recorded, or after a second. */
@@ -304,11 +326,11 @@ export class DeletionRecorder {
   }
 
   /** Returns undefined if no permission has changed since the message was queued, as far as this process knows. */
-  #wasReadable(client: ClientIdentity, topicName: string, { shard, offset }: StoredAt): boolean | undefined {
-    const since = this.#earlierRules.filter(({ ends }) => offset < (ends[shard] ?? 0));
+  #wasReadable(client: ClientIdentity, topicName: string, isLater: (change: Replaced) => boolean): boolean | undefined {
+    const since = this.#earlierRules.filter(isLater);
     const session = this.#deps.log.sessions.get(client.clientId);
     const login = session && this.#earlierLogins.get(session);
-    if (login !== undefined && offset < (login.ends[shard] ?? 0)) {
+    if (login !== undefined && isLater(login)) {
       const versions = [this.#rules, ...since.map(({ rules }) => rules)];
       return versions.some((rules) => rules?.mayRead(login.client, topicName) === 'allow');
     }
@@ -380,6 +402,11 @@ export class DeletionRecorder {
     this.#deps.discards.record({ queue, ...describe(reason), messages, isExact, atMs, isPersistent: true });
   }
 }
+
+const laterThan =
+  ({ shard, offset }: StoredAt) =>
+  ({ ends }: Replaced): boolean =>
+    offset < (ends[shard] ?? 0);
 
 function describe(reason: Reason): { readonly cause: DiscardCause; readonly details: string } {
   const cause = causeOf(reason);

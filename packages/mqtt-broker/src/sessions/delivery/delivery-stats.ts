@@ -7,6 +7,7 @@ import type { EventLog } from '../../diagnostics/event-log.js';
 import type { PacketTraces } from '../../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import type { BurstRefusal } from '../../network/buffers/qos0-burst-limit.js';
+import type { Message } from '../../protocol/message.js';
 import type { Encoding } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
 import { PublishFrame } from '../../protocol/publish-frame.js';
@@ -51,6 +52,8 @@ interface DeliveryStatsDeps {
   readonly discards: Pick<DiscardRecorder, 'record'>;
   /** Called when a session skips a stored message that its client may not read. */
   readonly onUnreadable: (client: ClientIdentity, topicName: string, at: StoredAt) => void;
+  /** Like `onUnreadable`, for a stored message that was not queued. */
+  readonly onUnreadableLive?: (client: ClientIdentity, message: Message) => void;
 }
 
 /** Delivery counters. They are plain numbers because the hot path increments them. */
@@ -74,14 +77,25 @@ export class DeliveryStats {
   strayAcks = 0;
   readonly traces: PacketTraces;
   readonly onUnreadable: DeliveryStatsDeps['onUnreadable'];
+  readonly onUnreadableLive: DeliveryStatsDeps['onUnreadableLive'];
   readonly discards: DeliveryStatsDeps['discards'];
   readonly #limitReporter: LimitViolationReporter;
   readonly #events: EventLog;
   readonly #errors: RateLimitedLog;
 
-  constructor({ clock, logger, limitReporter, events, traces, discards, onUnreadable }: DeliveryStatsDeps) {
+  constructor({
+    clock,
+    logger,
+    limitReporter,
+    events,
+    traces,
+    discards,
+    onUnreadable,
+    onUnreadableLive,
+  }: DeliveryStatsDeps) {
     this.discards = discards;
     this.onUnreadable = onUnreadable;
+    this.onUnreadableLive = onUnreadableLive;
     this.#limitReporter = limitReporter;
     this.#events = events;
     this.#errors = new RateLimitedLog(clock, logger, { level: 'error' });

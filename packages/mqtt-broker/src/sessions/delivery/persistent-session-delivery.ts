@@ -339,6 +339,8 @@ export class PersistentSessionDelivery
       const outcome = this.#send(link, { message, terms, at, assignment: undefined });
       if (outcome === 'tooLarge' || (outcome === 'withheld' && link.port.isSuspended?.(message.topicName)))
         this.#rememberDiscarded(at);
+      else if (outcome === 'withheld' && link.port.mayRead?.(message.topicName) === false)
+        this.#deps.stats.onUnreadableLive?.(link.port, message);
     }
   }
 
