@@ -60,6 +60,6 @@ export const BACKUP_PLANTED_FAULTS = [
     what: 'a packet id from before the restore suppresses messages like any other',
     violations: [/^\S+ \(\S+\) never received \d+ messages: \S+ on \S+ at QoS 2/],
     file: 'packages/mqtt-broker/src/sessions/state/incoming-packets.ts',
-    changes: [['predatesRestore ? !(dup && isSame) : !(dup || isSame)', '!(dup || isSame)']],
+    changes: [['predatesRestore ? !(dup && known === content) : ', '']],
   },
 ];

@@ -5,7 +5,7 @@ const CONTENT = 7;
 
 it.each([
   { dup: true, stored: CONTENT, normally: false, afterRestore: false },
-  { dup: true, stored: undefined, normally: false, afterRestore: false },
+  { dup: true, stored: undefined, normally: false, afterRestore: true },
   { dup: true, stored: CONTENT + 1, normally: false, afterRestore: true },
   { dup: false, stored: CONTENT, normally: false, afterRestore: true },
   { dup: false, stored: undefined, normally: false, afterRestore: true },

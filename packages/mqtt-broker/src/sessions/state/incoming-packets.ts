@@ -83,7 +83,7 @@ export class IncomingPackets {
    *
    * A duplicate has two signs: the DUP flag and the same content. Normally either sign is enough, because some clients
    * omit DUP. If the earlier packet `predatesRestore`, both signs are required, because the client has probably
-   * released that packet since.
+   * released that packet since. The content of a delayed message is unknown, so it then counts as different.
    */
   isForgotten(
     { packetId, dup }: Pick<PublishPacket, 'packetId' | 'dup'>,
@@ -91,8 +91,8 @@ export class IncomingPackets {
     predatesRestore: boolean,
   ): boolean {
     if (this.#inherited?.has(packetId) !== true) return false;
-    const isSame = (this.#contents?.get(packetId) ?? content) === content;
-    return predatesRestore ? !(dup && isSame) : !(dup || isSame);
+    const known = this.#contents?.get(packetId);
+    return predatesRestore ? !(dup && known === content) : !(dup || (known ?? content) === content);
   }
 
   /** Removes and returns the packet. */
