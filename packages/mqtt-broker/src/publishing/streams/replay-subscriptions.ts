@@ -482,6 +482,9 @@ export class ReplaySubscriptions {
       onCommitted: this.#onCommitted,
       onProgress: (replay) => {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, replay.shard);
+        // The session has skipped this replay's messages. A restart would read them again, and release 0.14 would send them.
+        if (session.replaySpans !== undefined && session.durable)
+          this.#deps.cursors.moved(session.durable, replay.shard);
         if (replay.until !== undefined && !replay.isBoundedAndUnfinished) this.#onBoundedReplaysChanged(session);
         if (replay.switchesStreamAt !== undefined) this.#selectStream(replay);
         session.durable?.onReplayMoved();
