@@ -99,6 +99,8 @@ export function countUp<Key>(counts: Map<Key, number>, key: Key): void {
 export interface ConnectionDeps {
   /** Only the bridges of this broker have client ids such as `$bridge/cloud`. */
   readonly servesBridge: boolean;
+  /** See LinkOptions. */
+  readonly isWindowFull?: (() => boolean) | undefined;
   readonly engine: SessionEngine;
   readonly deferredCalls: DeferredCalls;
   /** `last` is tried after the broker's own authenticators. */

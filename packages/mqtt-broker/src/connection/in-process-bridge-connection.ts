@@ -41,13 +41,18 @@ export interface LinkOptions {
   readonly publishedAt?: boolean;
   /** Whether QoS 1 and 2 messages stay queued, for a connection that only changes subscriptions. Default: false. */
   readonly isPaused?: boolean;
+  /**
+   * Limits the in-flight window by more than its count. While it returns true, QoS 1 and 2 messages stay queued and
+   * QoS 0 passes. It may return false again only with an acknowledgement. Default: none.
+   */
+  readonly isWindowFull?: (() => boolean) | undefined;
 }
 
 /** Returns the connection dependencies, adjusted for a bridge. */
 export function bridgeLinkDeps(
   deps: ConnectionDeps,
   hooks: HookRunnerDeps,
-  { publishedAt = true, isPaused = false }: LinkOptions,
+  { publishedAt = true, isPaused = false, isWindowFull }: LinkOptions,
   engine: { readonly presence: boolean; readonly streams: StreamControl },
 ): ConnectionDeps {
   const { clock, logger, limits } = deps;
@@ -55,6 +60,7 @@ export function bridgeLinkDeps(
   return {
     ...deps,
     servesBridge: true,
+    isWindowFull,
     authorizer: new FailClosedAuthorizer({ authorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
     topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),

@@ -289,7 +289,8 @@ export class PersistentSessionDelivery
   }
 
   get #sendQuota(): number {
-    return this.#link === undefined || this.#link.port.congested ? 0 : this.#window.quota;
+    const port = this.#link?.port;
+    return port === undefined || port.congested || port.isWindowFull ? 0 : this.#window.quota;
   }
 
   get assignmentCapacity(): number {
@@ -456,7 +457,7 @@ export class PersistentSessionDelivery
   #canRead(): boolean {
     if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
     const hasWork = this.#isResending ? this.#canResend() : !this.isDeferred && this.#nextUnread() !== undefined;
-    return hasWork && this.#window.quota > 0;
+    return hasWork && this.#sendQuota > 0;
   }
 
   #read(): void {

@@ -49,6 +49,8 @@ export const DISCARD_MS = 250;
 export interface SessionPort extends ClientIdentity {
   /** Maximum number of unacknowledged QoS 1 and 2 messages to the client. [MQTT-3.3.4-9] */
   readonly receiveMaximum: number;
+  /** Whether a bridge takes no further QoS 1 message until it has acknowledged one. QoS 0 is still sent. */
+  readonly isWindowFull?: boolean;
   /** Maximum number of unacknowledged QoS 1 and 2 messages from the client. The session enforces it. [MQTT-3.3.4-7] */
   readonly receiveMaximumOfServer: number;
   /** Size of the largest packet that may be sent, in bytes. [MQTT-3.1.2-24] */
