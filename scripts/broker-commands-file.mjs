@@ -22,7 +22,7 @@ const MODULE = 'broker-commands';
  */
 const RECORDS = [
   /^(access|storage\/metadata|storage\/losses)\//,
-  /^protocol\/(errors|reason-codes|topic-filter|config-entry-parser|replay-position-parser|bridge-session-interface)\.ts$/,
+  /^protocol\/(errors|reason-codes|topic-filter|config-entry-parser|replay-position-parser|bridge-session-interface|sparkplug-topics)\.ts$/,
   /^diagnostics\/event-reasons\.ts$/,
   /^(cluster\/broker-list|sessions\/state\/json-field-validators|network\/transport\/(transport|trusted-address-set))\.ts$/,
 ];
