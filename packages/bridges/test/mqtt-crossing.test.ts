@@ -1,9 +1,21 @@
 import { Duplex, PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
-import type { TestBroker } from '@robustmq/mqtt-broker/testing';
-import { TwoBrokers, taken } from './two-brokers.js';
+import { TestBroker } from '@robustmq/mqtt-broker/testing';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { startBridges } from '../src/index.js';
+import { MemoryRecords, TwoBrokers, taken } from './two-brokers.js';
 
 const DELAY_MS = 100;
+const ROUTES = { out: ['s/#'], in: ['s/#'] };
+const SETTINGS = {
+  url: ['mqtt://cloud'],
+  path: true,
+  published_at: false,
+  preset: 'none',
+  keep_alive_seconds: 60,
+  notify: false,
+} as const;
 const TOPICS = Array.from({ length: 10 }, (_, n) => `s/${n}`);
 
 async function pass(two: TwoBrokers, ms: number): Promise<void> {
@@ -24,12 +36,12 @@ async function mirrored() {
     lines.push(near, far);
     return near;
   };
-  await two.startBridge({ out: ['s/#'], in: ['s/#'] }, { dial });
+  await two.startBridge(ROUTES, { dial });
   await pass(two, 5000);
   const cut = () => {
     for (const line of lines) line.destroy();
   };
-  return Object.assign(two, { cut });
+  return Object.assign(two, { cut, dial });
 }
 
 async function set({ broker }: TestBroker, payload: string, qos: 0 | 1 = 1): Promise<void> {
@@ -95,3 +107,33 @@ it('a value that follows the other side’s is not sent back', async () => {
   expect(taken(reader).map(({ payload }) => String(payload))).toEqual(['here', 'there']);
   await expectBoth(two, 'there');
 });
+
+it('two sites that cross at one broker, in step, end equal and then stay quiet', async () => {
+  await using two = await mirrored();
+  const other = await TestBroker.start({ clock: two.clock });
+  const bridges = startBridges(
+    { cloud: { ...SETTINGS, ...ROUTES } },
+    {
+      clock: two.clock,
+      prng: createPrng('other'),
+      logger: nullLogger,
+      clusterId: 'other',
+      isOwner: () => true,
+      broker: other.broker,
+      records: new MemoryRecords(other),
+      dial: two.dial,
+    },
+  );
+  two.cut();
+  await pass(two, 10_000);
+  await Promise.all([set(two.edge, 'here'), set(other, 'there')]);
+  await pass(two, 30_000);
+  const { sent } = two.bridge.stats;
+  await pass(two, 10_000);
+  const valuesOf = ({ broker }: TestBroker) =>
+    TOPICS.map((topic) => String(broker.admin.topic(topic).retained?.payload));
+  const expected = valuesOf(two.cloud);
+  expect([valuesOf(two.edge), valuesOf(other), two.bridge.stats.sent]).toEqual([expected, expected, sent]);
+  await Promise.all(bridges.map((bridge) => bridge.close()));
+  await other.close();
+}, 60_000);
