@@ -29,7 +29,9 @@ export interface LocalBroker {
    * Opens an in-process connection, or returns undefined while the broker accepts no clients. With `publishedAt`, each
    * message carries its publish time in a user property.
    */
-  openLink(options: Pick<LocalSessionOptions, 'publishedAt' | 'isPaused'>): Duplex | undefined;
+  openLink(
+    options: Pick<LocalSessionOptions, 'publishedAt' | 'isPaused'> & Pick<LocalSessionDeps, 'isWindowFull'>,
+  ): Duplex | undefined;
   publish(message: Pick<PublishPacket, 'topicName' | 'payload' | 'qos' | 'retain'>): Promise<void>;
   consume(
     filter: string,
@@ -60,6 +62,8 @@ export interface LocalSessionDeps {
   readonly events: ConnectionEvents;
   /** While true, further QoS 1 messages stay unacknowledged, so that the next connection receives them. */
   readonly isDraining?: () => boolean;
+  /** While true, the broker sends only QoS 0. It asks again after each acknowledgement. */
+  readonly isWindowFull?: (() => boolean) | undefined;
   /** Whether resent dead letters are sent although their messages have expired. */
   readonly resendsExpired?: boolean;
 }
@@ -93,7 +97,7 @@ export async function connectLocal(
   { name, window, publishedAt, isPaused = false }: LocalSessionOptions,
   deps: LocalSessionDeps,
 ): Promise<ClientConnection> {
-  const stream = deps.broker.openLink({ publishedAt, isPaused });
+  const stream = deps.broker.openLink({ publishedAt, isPaused, isWindowFull: deps.isWindowFull });
   if (stream === undefined) throw new BridgeError('UNREACHED', 'the local broker is not accepting clients');
   const { clock, events } = deps;
   // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.
