@@ -123,3 +123,12 @@ it('a checkpoint that stayed behind in 0.14.0, where an older plain filter took 
   await edge.restartWith(config);
   expect(await edge.drain()).toEqual(['t/acme/2 first', 't/acme/1 second', 't/acme/1 queued']);
 });
+
+it('the stored cursor of a wide filter passes the messages that it leaves to a stream', async () => {
+  await using edge = await ChangingEdge.start('sink', { out: ['t/+/1'], streams: STREAMS });
+  await edge.drain();
+  for (let n = 0; n < 5; n++) await edge.publish('t/acme/1', n);
+  await settle(edge);
+  const stored = await edge.two.edge.storage.committedOffsets('mqtt/default/sessions/$bridge/cloud');
+  expect(stored.map(({ offset }) => offset)).toContain(5);
+});
