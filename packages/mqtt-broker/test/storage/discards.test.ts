@@ -108,6 +108,36 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   expect(await recorded()).toEqual(['billing 3 revoked!']);
 });
 
+it.each([
+  ['is recorded before a crash can forget it', false, ['c ~1 unsubscribed']],
+  ['is no discard if it is acknowledged at once', true, []],
+])('a message in flight after UNSUBSCRIBE %s', async (_, acknowledges, expected) => {
+  await start();
+  const client = await online('c', ['ended', 'kept']);
+  await publish(1, ['ended', 'kept']);
+  const { packetId } = await client.receive('publish');
+  await client.receive('publish');
+  await client.unsubscribe('ended');
+  if (acknowledges) client.ack(PacketType.puback, packetId);
+  await pass(3);
+  await test.kill();
+  expect(await respond(await resume('c'))).toBe(1);
+  expect(await recorded()).toEqual(expected);
+});
+
+it('each UNSUBSCRIBE gives its messages in flight a second to be acknowledged', async () => {
+  await start();
+  const client = await online('c', ['first', 'second']);
+  for (const topic of ['first', 'second']) {
+    await publish(1, [topic]);
+    const { packetId } = await client.receive('publish');
+    await client.unsubscribe(topic);
+    await test.advance('700ms');
+    client.ack(PacketType.puback, packetId);
+  }
+  expect(await recorded()).toEqual([]);
+});
+
 describe('The record of a deleted session', () => {
   it.each([
     ['cleanStart', () => test.connect({ clientId: 'c' })],
@@ -192,7 +222,7 @@ describe('A replay', () => {
   it.each([
     ['latest', 0, []],
     ['3s', 0, []],
-    ['offset-1000', 0, ['c 7 unsubscribed']],
+    ['offset-1000', 0, ['c 7 unsubscribed', 'c ~1 unsubscribed']],
     ['earliest', 0, []],
     ['3s', 1, []],
   ] as const)(
@@ -210,7 +240,8 @@ describe('A replay', () => {
       await test.restart();
       const delivered = await respond(await resume('c'));
       const repeated = from === 'earliest' ? 1 : 0; // the message in flight is also the first of the new replay
-      expect(heard.reduce((sum, { messages }) => sum + messages, delivered)).toBe(8 + repeated);
+      const exact = heard.filter(({ isExact }) => isExact);
+      expect(exact.reduce((sum, { messages }) => sum + messages, delivered)).toBe(8 + repeated);
     },
   );
 
@@ -236,7 +267,7 @@ describe('A replay', () => {
     await emptyLog();
     await pass(7);
     await test.restart();
-    expect([await respond(await resume('c')), await recorded()]).toEqual([0, ['c ~2 retention!']]);
+    expect([await respond(await resume('c')), await recorded()]).toEqual([0, ['c ~2 retention!', 'c ~2 unsubscribed']]);
   });
 
   it('records its backlog if no stream covers it any more [alone: changes a stream]', async () => {
@@ -615,7 +646,7 @@ it('retention is recorded for a message in flight whose subscription to a stream
   await client.unsubscribe('jobs/#');
   client.disconnect();
   await emptyLog();
-  expect(await recorded()).toEqual(['c ~1 retention!']);
+  expect(await recorded()).toEqual(['c ~1 retention!', 'c ~1 unsubscribed']);
 });
 
 it('a backlog is recorded if the rules at startup deny it, and are reloaded before its client returns', async () => {
@@ -720,9 +751,9 @@ it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async (
   await publish(4, ['a/lost', 'a/kept']);
   await client.receive('publish');
   await client.unsubscribe('a/#');
-  expect(await recorded()).toEqual(['c 3 unsubscribed']);
+  expect(await recorded()).toEqual(['c 3 unsubscribed', 'c ~1 unsubscribed']);
   await test.restart();
-  expect([await respond(await resume('c')), await recorded()]).toEqual([5, ['c 3 unsubscribed']]);
+  expect([await respond(await resume('c')), await recorded()]).toEqual([5, ['c 3 unsubscribed', 'c ~1 unsubscribed']]);
 });
 
 it('a lower limit that invalidates a stored subscription records its backlog', async () => {

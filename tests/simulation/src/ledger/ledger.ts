@@ -36,7 +36,6 @@ export const RECORDED_MS = 3_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /** This record shares its code with retention. */
 const NOT_STORED = 'they were queued in memory, and could not be stored before the shutdown';
-const ENDS_SUBSCRIPTION = new Set(['unsubscribed', 'revoked']);
 /** The steps after which a queue spans settled messages again. */
 const REREADS = /^(rewind|restart replay|change filter)/;
 
@@ -167,10 +166,8 @@ export class Ledger {
   #isExempt({ events, causes, root }: Account, { sentMs, ackedMs = sentMs, receivedMs = NEVER }: Entry): boolean {
     if (root === MEMORY_ROOT && this.hasKillSince(sentMs)) return true;
     const endings = events.filter((event) => event.causes.length > 0 && sentMs <= event.toMs);
-    // It was delivered before its subscription ended, and only the memory of the broker held it for a resend.
-    const sentBefore = endings.find(
-      (event) => receivedMs <= event.toMs && event.causes.some((cause) => ENDS_SUBSCRIPTION.has(cause)),
-    );
+    // It was delivered before its subscription was revoked, and only the memory of the broker held it for a resend.
+    const sentBefore = endings.find((event) => receivedMs <= event.toMs && event.causes.includes('revoked'));
     if (sentBefore && this.hasKillSince(sentBefore.fromMs)) return true;
     // Retention during downtime is counted from a checkpoint, which lacks the newest messages.
     const isUnnoted = (gap: Gap) => causes.has('retention') && ackedMs >= gap.fromMs;
@@ -215,7 +212,10 @@ export class Ledger {
         this.#discardableCopies(account, entry, NEVER),
         Number((entry.receivedMs ?? NEVER) < (entry.deliveredMs ?? 0)),
       );
-    const own = [...entries.values()].reduce((sum, entry) => sum + copiesOf(entry), 0);
+    // One that is in flight at an UNSUBSCRIBE stays in its queue, and a later discard counts it again.
+    const unsubscribes = events.filter(({ causes }) => causes.includes('unsubscribed'));
+    const inflightOf = ({ sentMs }: Entry) => unsubscribes.filter(({ toMs }) => sentMs <= toMs).length;
+    const own = [...entries.values()].reduce((sum, entry) => sum + copiesOf(entry) + inflightOf(entry), 0);
     // A successor counts from a checkpoint or a cursor, and two peers may both count a queue that moves.
     const repeats = this.#stopsMs.filter((atMs) => atMs >= openedMs).length + Number(this.#hasPeers);
     const rereads = steps.filter((step) => REREADS.test(step)).length;

@@ -3,6 +3,7 @@
 // waits only for a provisional record, which needs no read.
 
 import { at } from '@robustmq/stdx/at';
+import type { Timer } from '@robustmq/stdx/clock';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
@@ -75,10 +76,13 @@ const COUNT_MS_MAX = 5_000;
 const WAIT_MS_MAX = 1_000;
 /** A peer's clock may be this far ahead. The log end, which is read just after a deletion, is the closer bound. */
 const CLOCK_SKEW_MS = 250;
+/** A client often unsubscribes just before it acknowledges its last message. */
+const ACK_WAIT_MS = 1_000;
 const RULE_VERSIONS_MAX = 16;
 /** The reason if the coordinator has not learned why a member left. */
 const ABANDONED = 'the share group lost its last member';
 const RESTARTED = 'the client subscribed again, which restarted its replay after them';
+const IN_FLIGHT = 'they were unacknowledged when their subscription ended, so a crash would prevent their resend';
 const EARLIER_RULES_UNKNOWN = `${DISCARD_CAUSES.notAuthorized.details}; it is unknown whether they did when it was queued`;
 
 export class DeletionRecorder {
@@ -88,6 +92,8 @@ export class DeletionRecorder {
   readonly #endedSessions = new WeakSet<Session>();
   /** The sessions in which a subscription has ended while messages were in flight. */
   readonly #endedInFlight = new WeakMap<Session, Reason>();
+  /** `hasLater`: another subscription has ended since, whose messages get their own wait. */
+  readonly #awaitedAcks = new WeakMap<Session, { readonly timer: Timer; hasLater: boolean }>();
   #mayRead = true;
   /** From then on, a deletion may get no record. */
   isClosing = false;
@@ -207,7 +213,7 @@ export class DeletionRecorder {
   beforeSubscriptionsEnd(session: Session, ended: readonly ActiveSubscription[], cause: DiscardCause): void {
     this.#explainRemoval(session, ended, cause);
     if (session.lifetime === 'transient' && cause === 'unsubscribed') return;
-    if (session.inflightCount > 0) this.#endedInFlight.set(session, cause);
+    this.#noteInflight(session, cause);
     const client = identityOf(session);
     const topicFilters = ended.map(({ record }) => record.topicFilter);
     // A partly readable subscription is not owed its other topics. One that was denied as a whole misses all of them.
@@ -230,13 +236,35 @@ export class DeletionRecorder {
   onReplayRestarted(replay: ReplayCursor, { isUpperBound = false } = {}): void {
     const { session, replaced: before, unreadFrom } = replay;
     if (!before || unreadFrom === undefined || !session.durable || clientKind(session.clientId).movesOwnBacklog) return;
-    if (session.inflightCount > 0) this.#endedInFlight.set(session, RESTARTED);
+    this.#noteInflight(session, 'unsubscribed');
     const skipped = new ReplayBacklog(before, this.#deps.log).drop({ kind: 'below', offsets: replay.cursors() });
     this.#add(RESTARTED, session.clientId, skipped, { isUpperBound });
   }
 
+  /** After a crash, nothing resends a message whose subscription has ended. So it is recorded unless it is settled soon. */
+  #noteInflight(session: Session, cause: DiscardCause): void {
+    if (session.inflightCount === 0) return;
+    this.#endedInFlight.set(session, cause === 'unsubscribed' ? IN_FLIGHT : cause);
+    // A revoked message is recorded when it is due for a resend.
+    if (cause !== 'unsubscribed') return;
+    const awaited = this.#awaitedAcks.get(session);
+    if (awaited !== undefined) {
+      awaited.hasLater = true;
+      return;
+    }
+    const sent = new Set(session.durable?.unacknowledged());
+    const timer = this.#deps.log.clock.setTimer(ACK_WAIT_MS, () => {
+      const hasLater = this.#awaitedAcks.get(session)?.hasLater;
+      this.#recordInflight(session, sent);
+      if (hasLater) this.#noteInflight(session, cause);
+    });
+    this.#awaitedAcks.set(session, { timer, hasLater: false });
+  }
+
   /** Called when the next broker of a session gets its in-flight messages, which release 0.8 would ignore. */
   onInflightSaved(session: Session): void {
+    // That broker may crash too, and does not know that a subscription has ended.
+    if (this.#awaitedAcks.has(session)) return;
     if (this.#deps.cluster.allSupport('savedInflight')) this.#endedInFlight.delete(session);
   }
 
@@ -245,8 +273,16 @@ export class DeletionRecorder {
     const { log } = this.#deps;
     // It is unknown whether the cursor of an unconfirmed restart is stored.
     for (const replay of log.replays.allOf(session)) this.onReplayRestarted(replay, { isUpperBound: true });
+    this.#recordInflight(session);
+  }
+
+  #recordInflight(session: Session, among?: ReadonlySet<unknown>): void {
+    const { log } = this.#deps;
     const reason = this.#endedInFlight.get(session);
-    if (reason === undefined) return;
+    this.#endedInFlight.delete(session);
+    this.#awaitedAcks.get(session)?.timer.cancel();
+    this.#awaitedAcks.delete(session);
+    if (reason === undefined || session.phase === 'ended') return;
     const cursorsByFilter = new TopicTrie<number[]>();
     for (const replay of log.replays.allOf(session)) {
       const others = cursorsByFilter.get(replay.filter);
@@ -258,8 +294,8 @@ export class DeletionRecorder {
       cursorsByFilter.collect(topic, matching);
       return !matching.some((from) => at && at.offset >= (from[at.shard] ?? 0));
     };
-    const inflight = narrowed(new SessionBacklog(session, log).unsubscribedInflight(), isLost);
-    // A transfer or a save that was not confirmed may still have succeeded.
+    const inflight = narrowed(new SessionBacklog(session, log).unsubscribedInflight(among), isLost);
+    // The client may have received them, and they may still be resent.
     this.#add(reason, session.clientId, inflight, { isUpperBound: true });
   }
 
@@ -415,7 +451,7 @@ function describe(reason: Reason): { readonly cause: DiscardCause; readonly deta
 
 function causeOf(reason: Reason): DiscardCause {
   if (reason === ABANDONED) return 'sessionEnded';
-  if (reason === RESTARTED) return 'unsubscribed';
+  if (reason === RESTARTED || reason === IN_FLIGHT) return 'unsubscribed';
   return isDiscardCause(reason) ? reason : 'operator';
 }
 

@@ -80,10 +80,17 @@ export class SessionBacklog implements Backlog {
     return owed;
   }
 
-  /** The sent QoS 1 messages that another process would not read again, unless a replay does. */
-  unsubscribedInflight(): Owed {
-    const isQueued = this.#queuedBy([...this.#session.subscriptions.values()]);
-    const sent = this.#session.durable?.unacknowledged().flatMap(({ qos, at }) => (qos === 1 && at ? at : [])) ?? [];
+  /**
+   * The sent QoS 1 messages that another process would not read again, unless a replay does. `among` selects entries of
+   * a session that stays here, which needs no copy of its subscriptions.
+   */
+  unsubscribedInflight(among?: ReadonlySet<unknown>): Owed {
+    const session = this.#session;
+    const isQueued: Includes = among
+      ? (message, at) => this.#queuedBy([...session.matching(message.topicName)])(message, at)
+      : this.#queuedBy([...session.subscriptions.values()]);
+    const entries = session.durable?.unacknowledged().filter((entry) => among?.has(entry) ?? true) ?? [];
+    const sent = entries.flatMap(({ qos, at }) => (qos === 1 && at ? at : []));
     const includes: Includes = (message, at) => !isQueued(message, at);
     return { portions: portionsAt(sent, 'consumer').map((portion) => ({ ...portion, includes })), unlogged: [] };
   }
