@@ -75,6 +75,27 @@ it('a topic that fills the memory is named', async () => {
   expect(run.bridge.busyTopic).toBeUndefined();
 });
 
+it.each([[[]], [['door t/door']]])(
+  'QoS 0 passes a backlog that fills the memory, with the streams %j',
+  async (streams) => {
+    await using run = await start({ engine: { streams } });
+    await run.publish('+', numbered('first', 40));
+    run.service.delayMs = 100;
+    const backlog = numbered('door', 2000);
+    await run.publish(
+      'door',
+      backlog.map((text) => text.padEnd(10_000)),
+    );
+    await run.pass(1);
+    await run.two.edge.broker.publish({ topicName: 't/freezer', payload: 'too warm', qos: 0 });
+    await run.pass(1);
+    expect([run.service.accepted.includes('too warm'), run.bridge.busyTopic]).toEqual([true, 't/door']);
+    run.service.delayMs = 0;
+    await run.pass(2);
+    expect(run.service.accepted.filter((text) => text.startsWith('door'))).toEqual(backlog);
+  },
+);
+
 it('a service in an outage is not asked for every topic of a large backlog', async () => {
   await using run = await start();
   run.service.statusOf = () => 503;

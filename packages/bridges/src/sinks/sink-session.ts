@@ -41,7 +41,7 @@ export interface SinkSessionOptions {
 export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly stats: BridgeStats;
   readonly history: RejectionHistory;
-  readonly deadLetterSpace?: DeadLetterSpace;
+  readonly deadLetterSpace: DeadLetterSpace;
   readonly allowance: TransferAllowance;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
@@ -55,7 +55,8 @@ export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
 
 /** The limit on queued messages, excluding in-flight batches. It is the only bound on QoS 0 messages. */
 const QUEUED_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
-/** Held messages beyond a minimal window count against QUEUED_MAX. */
+/** A large window ends at this size, because a paused connection would also stop the QoS 0 messages of other topics. */
+const WINDOW_BYTES_MAX = 14 * 1024 * 1024;
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** The minimum in-flight window for the local broker, unless the sink specifies its own. */
 const WINDOW_MIN = 1024;
@@ -95,6 +96,7 @@ export class SinkSession {
   readonly #inFlight = new Set<Promise<void>>();
   #sequence = 0;
   readonly #minimalWindow: number;
+  readonly #unacknowledged = { messages: 0, bytes: 0 };
   /** When to search the queue for expired messages. */
   #nextDueMs = NEVER;
   #probeAtMs: number;
@@ -151,7 +153,7 @@ export class SinkSession {
   /** The topic that fills the queue while requests for other topics could be sent. */
   get busyTopic(): string | undefined {
     const { length, bytes } = this.#queue;
-    const isFull = length >= FULL_SHARE * this.#hold.window || bytes >= FULL_SHARE * QUEUED_MAX.bytes;
+    const isFull = length >= FULL_SHARE * this.#hold.window || bytes >= FULL_SHARE * WINDOW_BYTES_MAX;
     const { concurrency = 1 } = this.#deps.sink;
     return isFull && concurrency > 1 && this.#inFlight.size < concurrency ? this.#queue.largestLane : undefined;
   }
@@ -179,8 +181,12 @@ export class SinkSession {
       { queue, window },
       {
         ...this.#deps,
+        isWindowFull: () => this.#isWindowFull,
         events: {
-          onPublish: (packet) => this.#enqueue(packet),
+          onPublish: (packet) => {
+            this.#countUnacknowledged(packet, 1);
+            this.#enqueue(packet);
+          },
           onPuback: (packetId, reasonCode) => this.#deadLetters?.onAck(packetId, reasonCode),
           onClosed: (why) => this.#onLocalClosed(why),
         },
@@ -278,11 +284,22 @@ export class SinkSession {
     }
   }
 
+  get #isWindowFull(): boolean {
+    const { messages, bytes } = this.#unacknowledged;
+    return bytes > WINDOW_BYTES_MAX && messages >= this.#minimalWindow && (this.#deps.sink.concurrency ?? 1) > 1;
+  }
+
+  #countUnacknowledged({ qos, payload }: PublishPacket, change: 1 | -1): void {
+    if (qos === 0) return;
+    this.#unacknowledged.messages += change;
+    this.#unacknowledged.bytes += change * payload.length;
+  }
+
   get #isFull(): boolean {
     return (
       this.#queue.length > QUEUED_MAX.messages ||
       this.#queue.bytes > QUEUED_MAX.bytes ||
-      this.#hold.bytes > (this.#hold.size > this.#minimalWindow ? QUEUED_MAX.bytes : HELD_BYTES_MAX)
+      this.#hold.bytes > HELD_BYTES_MAX
     );
   }
 
@@ -469,8 +486,9 @@ export class SinkSession {
     return lost;
   }
 
-  #acknowledge({ qos, packetId }: PublishPacket): void {
-    if (qos > 0) this.#source?.connection.acknowledge(packetId);
+  #acknowledge(packet: PublishPacket): void {
+    this.#countUnacknowledged(packet, -1);
+    if (packet.qos > 0) this.#source?.connection.acknowledge(packet.packetId);
   }
 }
 
