@@ -82,6 +82,8 @@ export class BackupHistory extends History {
     if (!this.#backedUp().some((one) => one.client === client && one.group === undefined)) return true;
     if (timeline.restoredMs === Number.POSITIVE_INFINITY || message.sentMs > timeline.restoredMs) return false;
     if (!offline.has(client)) return true;
+    // The restored broker does not recognize the retransmission of a delayed message.
+    if (message.delaySeconds > 0 && message.lastSentMs > timeline.restoredMs) return true;
     // A delayed message that became due during the backup can be in the shard of delayed messages and in the log.
     return message.delaySeconds > 0 && message.sentMs + message.delaySeconds * 1000 < timeline.endedMs;
   }
