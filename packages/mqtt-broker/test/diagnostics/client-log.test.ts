@@ -142,7 +142,7 @@ describe('The log reports', () => {
     const topics = ['$delayed/soon/a', 'a', 'soon', '$delayed/5/a'];
     for (const qos of [0, 1] as const)
       for (const topicName of topics) (await at.broker.connect({ version })).publish({ topicName, qos });
-    void (await at.broker.connect({ version })).subscribe('a');
+    (await at.broker.connect({ version })).subscribe('a').catch(() => {}); // MQTT 3.1 is closed
     await at.broker.idle();
     const delayed =
       'a message was refused: a delayed topic must be $delayed/<seconds>/<topic>, within the maximum delay';
@@ -155,7 +155,9 @@ describe('The log reports', () => {
     ]);
     const closed = at.lines.filter(({ text }) => text.startsWith('a client was closed')).map(({ text }) => text);
     const why = 'a client was closed: the topic name is not valid, too long, or has too many levels';
-    expect(closed).toEqual(version === 5 ? [] : [why, why, why, why]); // PUBACK of MQTT 3 has no codes
+    const ofSubscribe =
+      version === 3 ? [expect.stringContaining('MQTT 3.1 cannot report a failed SUBSCRIBE: "a"')] : [];
+    expect(closed).toEqual(version === 5 ? [] : [why, why, why, why, ...ofSubscribe]); // PUBACK of MQTT 3 has no codes
   });
 
   it('why a will topic is invalid', async () => {
