@@ -9,7 +9,7 @@ export const BRIDGE_PATH = 'bridge-path';
 /** The user property that names the message to which a path belongs (bridges/src/mqtt/bridge-path.ts). */
 export const BRIDGE_CHECK = 'bridge-check';
 
-type UserProperty = readonly [name: string, value: string];
+export type UserProperty = readonly [name: string, value: string];
 
 /** A message that is derived from another has passed no bridge yet. */
 export const withoutBridgePath = (userProperties: readonly UserProperty[]): UserProperty[] =>

@@ -37,7 +37,7 @@ export interface BridgeReplay {
 export type RetainedState = Pick<Message, 'topicName' | 'payload' | 'properties' | 'publisherId' | 'publishedAtMs'>;
 
 /** `tooOld`: the bridge's `max_age` passed. `expired`: the Message Expiry Interval passed inside the bridge. */
-export type BridgeDiscard = 'tooOld' | 'expired' | 'noDeadLetter' | 'excluded';
+export type BridgeDiscard = Parameters<NonNullable<BridgeSessions['onDiscarded']>>[1];
 
 export interface BridgeSessions {
   /** Returns the publish time of the oldest message not yet sent to the session. Errors: StorageError. */
@@ -54,5 +54,5 @@ export interface BridgeSessions {
   /** Counts the QoS 0 messages that were dropped because the bridge read too slowly, and the retained ones among them. */
   droppedFor?(clientId: string): { readonly messages: number; readonly retained: number } | undefined;
   /** Records messages that a bridge has neither forwarded nor stored as dead letters. */
-  onDiscarded?(clientId: string, why: BridgeDiscard, messages: number): void;
+  onDiscarded?(clientId: string, why: 'tooOld' | 'expired' | 'noDeadLetter' | 'excluded', messages: number): void;
 }

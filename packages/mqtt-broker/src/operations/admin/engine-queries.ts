@@ -222,6 +222,7 @@ export class EngineQueries {
     return this.#deps.backlogRanking;
   }
 
+  /** @internal */
   get deadLetterSpace(): DeadLetterSpace {
     return this.#deps.deadLetterSpace;
   }
