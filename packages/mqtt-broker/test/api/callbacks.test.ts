@@ -501,24 +501,35 @@ describe('client.publish() of the aedes API', () => {
     },
   );
 
-  it('waits for room while authorizations that do not await it follow each other', async () => {
-    await using test = await start();
-    const { aedes } = test.broker;
-    const device = await test.connect(persistent('device', 2));
-    aedes.authorizePublish = (_client, _packet, done) => void test.clock.setTimer(500, () => done(null));
-    aedes.on('publish', ({ payload }, client) => client?.publish({ topic: 'reply', payload, qos: 1 }));
-    const fields = {
-      topicName: 'request',
-      qos: 0,
-      packetId: 0,
-      retain: false,
-      dup: false,
-      properties: undefined,
-    } as const;
-    device.send(Buffer.concat(numbers(20).map((text) => encodePublish({ ...fields, payload: Buffer.from(text) }, 5))));
-    for (let n = 0; n <= 20; n++) await test.advance(500);
-    expect(await drain(test, device)).toEqual(numbers(20));
-  });
+  it.each([
+    ['no callback', 500, undefined, numbers(20)],
+    ['no callback', 3000, undefined, numbers(20)],
+    ['a callback', 500, () => {}, numbers(20)],
+    ['a callback', 3000, () => {}, numbers(20).filter((n) => n !== '9')],
+  ])(
+    'with %s waits for room during a series of authorizations, of which one takes %i ms',
+    async (_, slowMs, callback, replies) => {
+      await using test = await start();
+      const { aedes } = test.broker;
+      const device = await test.connect(persistent('device', 2));
+      aedes.authorizePublish = (_client, { payload }, done) =>
+        void test.clock.setTimer(`${payload}` === '10' ? slowMs : 500, () => done(null));
+      aedes.on('publish', ({ payload }, client) => client?.publish({ topic: 'reply', payload, qos: 1 }, callback));
+      const fields = {
+        topicName: 'request',
+        qos: 0,
+        packetId: 0,
+        retain: false,
+        dup: false,
+        properties: undefined,
+      } as const;
+      device.send(
+        Buffer.concat(numbers(20).map((text) => encodePublish({ ...fields, payload: Buffer.from(text) }, 5))),
+      );
+      for (let n = 0; n <= 26; n++) await test.advance(500);
+      expect(await drain(test, device)).toEqual(replies);
+    },
+  );
 
   it('logs a failure if it has no callback', async () => {
     const warnings: unknown[] = [];
