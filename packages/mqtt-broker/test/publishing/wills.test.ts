@@ -145,6 +145,27 @@ describe('While the disk is full, a will', () => {
     expect(discards).toMatchObject([{ queue: '$will/t', messages: 1, isRoutine: true }]);
   });
 
+  it('replaces the older retained message of its client, also after a reconnect and a restart', async () => {
+    const device = await broker.connect({ ...durable('d'), will: { ...will('offline'), retain: true } });
+    device.publish({ topicName: 'wills', payload: 'online', qos: 1, retain: true });
+    await broker.advance('1s');
+    broker.failAppends('DISK_FULL');
+    await lose(device);
+    (await broker.connect(durable('d'))).disconnect();
+    await broker.advance('1s');
+    await broker.restart();
+    await broker.advance('2s');
+    expect(String(broker.broker.admin.topic('wills').retained?.payload)).toBe('offline');
+  });
+
+  it('is recorded if the broker stops after a new session has replaced its own', async () => {
+    broker.failAppends('DISK_FULL');
+    await lose(await broker.connect({ ...transient('t'), will: will('offline') }));
+    await broker.connect(transient('t'));
+    await broker.restart();
+    expect(discards).toMatchObject([{ queue: '$will/t', isRoutine: false }]);
+  });
+
   it('is recorded if its client has too many newer ones', async () => {
     broker.failAppends('DISK_FULL');
     const names = Array.from('abcdefghijkl');

@@ -6,7 +6,8 @@
 //   {"v":2,"user":"u","born":1,"from":[0,120,7,0],"epoch":4,"expiry":3600,"offlineSince":1764000000000,"at":17,"since":3,
 //    "will":{"topic":"w","payload":"Z29uZQ==","qos":1,"retain":false,"username":"u","epoch":4,"properties":{…}},"late":[]}
 //
-// `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
+// `late` lists wills of earlier connections that are not stored as messages yet, usually none. Each has the time when
+// it became `due`, unless release 0.14 has written it. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
 // `spans` is present for a bridge whose filters overlap streams (replay-spans.ts). Release 0.14 drops it.
@@ -37,6 +38,8 @@ export interface WillRecord {
    * record.
    */
   readonly epoch: number;
+  /** When it became due, in Unix milliseconds. Its client's retained messages from before are older than the will. */
+  dueMs?: number | undefined;
 }
 
 /**
@@ -147,7 +150,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
   );
 }
 
-function encodeWill({ will, review, username, loginPermissions, epoch }: WillRecord): object {
+function encodeWill({ will, review, username, loginPermissions, epoch, dueMs }: WillRecord): object {
   const { properties, ...message } = encodeWillMessage(will);
   const original = review?.original && encodeWillMessage(review.original);
   return {
@@ -155,6 +158,7 @@ function encodeWill({ will, review, username, loginPermissions, epoch }: WillRec
     username,
     login: loginPermissions,
     epoch,
+    due: dueMs,
     properties,
     allowed: review?.isAllowed,
     original: original?.payload === message.payload ? { ...original, payload: undefined } : original,
@@ -294,6 +298,7 @@ function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
     ...(allowed !== undefined && { review: { isAllowed: allowed === true, ...sent } }),
     username: fields['username'] === undefined ? undefined : text(fields['username'], 'username'),
     epoch: fields['epoch'] === undefined ? sessionEpoch : wholeNumber(fields['epoch'], 'epoch'),
+    ...(fields['due'] !== undefined && { dueMs: wholeNumber(fields['due'], 'due') }),
     ...decodeLoginField(fields['login']),
   };
 }
