@@ -27,6 +27,8 @@ import type { StreamReport } from './broker-list.js';
 export interface StreamPlan extends StreamRouting {
   /** Increases with every write. */
   readonly step: number;
+  /** The storage rules of the last broker that started without peers, in one text. Undefined if it had none. */
+  readonly rules?: string | undefined;
 }
 
 /** The plan while the key does not exist. */
@@ -48,7 +50,9 @@ export function digestOf({ streams, storages }: StreamSet): string {
 
 const identity = (stream: ResolvedStreamPolicy): string => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
 
-/** Returns whether some topic may have different shards under the two sets. */
+const withPeriodEnded = ({ periods = [] }: StreamPlan): PeriodEnds[] => [...periods, JUST_ENDED].slice(-FORMER_MAX);
+
+/** Returns whether some topic may have different streams under the two sets. */
 export const movesTopics = (from: StreamSet, to: StreamSet): boolean =>
   from.streams.map(identity).join('\0') !== to.streams.map(identity).join('\0');
 
@@ -66,7 +70,7 @@ function activated(plan: StreamPlan, set: StreamSet, changedMs: number, sinceMs?
     .map((one) => ({ label: labelOf(holderOf(one)), topicFilter: one.topicFilter, end: Number.POSITIVE_INFINITY }));
   const former = [...plan.former, ...ended].slice(-FORMER_MAX);
   const isMoved = movesTopics(plan.active, set) || ended.length > 0;
-  const periods = isMoved ? [...(plan.periods ?? []), JUST_ENDED].slice(-FORMER_MAX) : plan.periods;
+  const periods = isMoved ? withPeriodEnded(plan) : plan.periods;
   return { ...plan, step: plan.step + 1, change: undefined, active: { ...set, streams }, former, periods, changedMs };
 }
 
@@ -94,10 +98,12 @@ export function withEnds(plan: StreamPlan, shards: MessageShards): StreamPlan {
 /** Returns the plan in which the wanted streams that have shards are active. That is `stored` if nothing differs. */
 export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageShards, nowMs: number): StreamPlan {
   const own = shards.opened(wanted);
-  if (stored.change === undefined && digestOf(stored.active) === digestOf(own)) return stored;
+  const rules = shards.rules.text;
+  if (stored.change === undefined && digestOf(stored.active) === digestOf(own) && stored.rules === rules) return stored;
   // Without a plan, it is unknown since when a slot with messages has been in use.
   const isOlder = stored === NO_STREAMS && shards.ends.some((end, n) => n >= shards.spread && end !== shards.starts[n]);
-  return withEnds(activated(stored, own, nowMs, isOlder ? undefined : nowMs), shards);
+  const plan = activated(stored, own, nowMs, isOlder ? undefined : nowMs);
+  return withEnds(stored.rules === rules ? plan : { ...plan, rules, periods: withPeriodEnded(stored) }, shards);
 }
 
 /** The report of each listed broker. It is undefined for an earlier version. */
@@ -131,6 +137,7 @@ export function decodePlan(bytes: Buffer | undefined): StreamPlan {
     change: change && { stage: change['stage'] === 'switch' ? 'switch' : 'prepare', to: decodeSet(change['to']) },
     former: list(fields['former'] ?? [], 'former') as readonly FormerStream[], // only compared, and bounded by located()
     periods: fields['periods'] === undefined ? undefined : list(fields['periods'], 'periods').map(decodePeriod),
+    rules: fields['rules'] === undefined ? undefined : text(fields['rules'], 'rules'),
     changedMs: wholeNumber(fields['changedMs'] ?? 0, 'changedMs'),
     publisherShards: publisherShards === undefined ? undefined : wholeNumber(publisherShards, 'publisherShards'),
     raise: raise === undefined ? undefined : decodeRaise(raise),

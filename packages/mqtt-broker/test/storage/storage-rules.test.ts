@@ -30,7 +30,7 @@ async function publish(broker: TestBroker, ...topics: string[]): Promise<void> {
 }
 
 /** Connects as the reader, and acknowledges its queued messages. */
-async function fetched(broker: TestBroker): Promise<string[]> {
+async function fetched(broker: TestBroker, { isSorted = true } = {}): Promise<string[]> {
   const client: TestClient = await broker.connect(SESSION);
   await broker.idle();
   const seen: string[] = [];
@@ -42,7 +42,7 @@ async function fetched(broker: TestBroker): Promise<string[]> {
   await broker.idle();
   client.disconnect();
   await broker.idle();
-  return seen.sort();
+  return isSorted ? seen.sort() : seen;
 }
 
 async function subscribed(broker: TestBroker): Promise<void> {
@@ -93,6 +93,17 @@ describe('storage rules', () => {
     await using after = await TestBroker.start(withRules(options, ['other near/#']));
     await publish(after, 'near/2', 'far/2');
     expect(await fetched(after)).toEqual(['far/1', 'far/2', 'near/1', 'near/2']);
+  });
+
+  it('may change: a topic keeps its order', async () => {
+    const options = parts([]);
+    const steps = [['other t'], ['other elsewhere'], ['other t']];
+    for (const [n, rules] of steps.entries()) {
+      await using broker = await TestBroker.start(withRules(options, rules));
+      if (n === 0) await subscribed(broker);
+      await broker.broker.publish({ topicName: 't', payload: `${n}`, qos: 1 });
+      if (n === 2) expect(await fetched(broker, { isSorted: false })).toEqual(['0', '1', '2']);
+    }
   });
 
   it('prevent the removal of a storage that may hold queued messages, and name the missing one', async () => {

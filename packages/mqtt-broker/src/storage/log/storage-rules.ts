@@ -82,6 +82,11 @@ export class StorageRules {
     this.#rules = rules;
   }
 
+  /** Differs for rules that may route differently. Undefined if there are none. */
+  get text(): string | undefined {
+    return this.#rules.map(({ storage, topicFilter }) => `${storage} ${topicFilter}`).join('\0') || undefined;
+  }
+
   /** Returns the shards to which rules may route the topics of a filter. */
   overlapping(filter: string): number[] {
     const rules = this.#rules.filter(({ topicFilter }) => overlaps(topicFilter, filter));
