@@ -9,7 +9,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { FilterOffsets } from '../../sessions/delivery/filter-offsets.js';
 import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
 import { queuedOffsetsOf } from '../../sessions/state/queued-offsets.js';
@@ -37,13 +37,17 @@ const PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 /** Pause between pages, about as long as a page takes. Clients have priority unless they are waiting for the scan. */
 const PAUSE = { msMin: 2, bytesPerMs: 256 * 1024 } as const;
 const RETRY_MS = 1000;
+/** How long a shutdown lets a scan continue. Only its result shows which queues retention has hit. */
+const CLOSE_MS_MAX = 1000;
 
 type Found = Map<FilterOffsets, OffsetRanges>;
 
 export class BacklogScan {
   readonly #deps: BacklogScanDeps;
   readonly #ended = new AbortController();
-  #isRunning = false;
+  readonly #closing = new AbortController();
+  #running: Promise<void> | undefined;
+  #closed: Promise<void> | undefined;
   #isRequested = false;
 
   constructor(deps: BacklogScanDeps) {
@@ -54,11 +58,15 @@ export class BacklogScan {
   /** Scans the ranges that have been added so far, unless close() is called. Logs failures and retries. */
   async run(): Promise<void> {
     this.#isRequested = true;
-    if (this.#isRunning) return;
-    this.#isRunning = true;
+    if (this.#running !== undefined) return;
+    let onEnded = (): void => {};
+    this.#running = new Promise((resolve) => {
+      onEnded = resolve;
+    });
     do await this.#scanAll();
     while (this.#needsRescan());
-    this.#isRunning = false;
+    this.#running = undefined;
+    onEnded();
   }
 
   /** Returns whether another scan is requested and needed. Sessions that merely keep arriving do not repeat it. */
@@ -89,12 +97,22 @@ export class BacklogScan {
       } catch (error) {
         logger.warn({ error: errorMessage(error) }, 'the backlog scan failed; retrying');
         this.#finish();
-        await pause(clock, RETRY_MS, this.#ended.signal);
+        await pause(clock, RETRY_MS, this.#closing.signal);
+        if (this.#closing.signal.aborted) this.#ended.abort();
       }
     }
   }
 
-  close(): void {
+  /** Lets a running scan finish without pauses, within a bound. */
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort();
+    this.#deps.offlineIndex.expediteScan();
+    if (this.#running !== undefined) await waitAtMost(this.#deps.clock, CLOSE_MS_MAX, this.#running);
     this.#ended.abort();
   }
 
@@ -115,7 +133,8 @@ export class BacklogScan {
 
   async #pause(bytesRead: number, isAwaited: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    if (isAwaited.aborted) await new Promise<void>((resolve) => clock.setImmediate(resolve));
+    if (isAwaited.aborted || this.#closing.signal.aborted)
+      await new Promise<void>((resolve) => clock.setImmediate(resolve));
     else await pause(clock, Math.max(PAUSE.msMin, Math.floor(bytesRead / PAUSE.bytesPerMs)), isAwaited);
   }
 

@@ -137,6 +137,11 @@ export class OfflineIndex {
     return this.#scan.awaited.signal;
   }
 
+  /** Aborts the signal of beginScan(), as a waiting client does. */
+  expediteScan(): void {
+    this.#scan?.awaited.abort();
+  }
+
   /** Ends the scan. The caller must notify the waiting sessions. */
   endScan(): void {
     this.#scan = undefined;
