@@ -131,7 +131,7 @@ export class RowInserter {
       const half = Math.ceil(rows.length / 2);
       await this.insert(rows.slice(0, half));
       await this.insert(rows.slice(half));
-    } else if (keys.some(({ name }) => name === error.constraint)) this.duplicates++;
+    } else if (isRepeat(error, keys)) this.duplicates++;
     else {
       const reason = await this.#describe(error);
       this.rejected.set(first.index, { reason: isInvalid ? { ...reason, isInvalid } : reason, isAboutRow });
@@ -231,6 +231,10 @@ async function sendRows(client: Client, text: string, rows: readonly Row[], timi
     `the database did not insert a row of ${bytes} bytes within ${usualMs / 1000} s: it is resent with more time, in case the link is slow`,
   );
 }
+
+/** A trigger's statement may insert other values than the row's, even into the same table. */
+const isRepeat = ({ constraint, where = '' }: DatabaseError, keys: readonly IdKey[]): boolean =>
+  !where.includes('()') && keys.some(({ name, isOwn }) => isOwn && name === constraint);
 
 const isInvalidValue = ({ code = '', routine }: DatabaseError): boolean =>
   VALUE_ERRORS.test(code) && routine !== NO_PARTITION && code !== SEQUENCE_EXHAUSTED;

@@ -12,6 +12,8 @@ export interface IdKey {
   readonly columns: readonly string[];
   /** Whether the user may read those columns. */
   readonly isReadable: boolean;
+  /** False behind a view, where a column of the same name may hold other values. */
+  readonly isOwn: boolean;
 }
 
 export class TargetTable {
@@ -64,17 +66,24 @@ export class TargetTable {
     return `SELECT count(*) FROM ${this.#rows('$1::json')}`;
   }
 
-  /** Returns the keys of the table in which a conflict occurred. That may be a partition, or the table of a view. */
+  /**
+   * Returns the keys of the table in which a conflict occurred, if that is this table, a partition, or behind this view.
+   * A trigger or a rule may write to any other table.
+   */
   async idKeys(client: Client, { schema, table }: DatabaseError): Promise<IdKey[]> {
     if (this.#idColumns.length === 0) return [];
     const { rows } = await client.query<IdKey>(
-      `SELECT ix.relname AS name, array_agg(col.attname::text) AS columns,
+      `WITH RECURSIVE family (id) AS (
+          SELECT $3::regclass::oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id)
+        SELECT ix.relname AS name, array_agg(col.attname::text) AS columns, bool_and(family.id IS NOT NULL) AS "isOwn",
           bool_and(coalesce(has_column_privilege(own.attrelid, own.attnum, 'SELECT'), false)) AS "isReadable"
         FROM pg_index JOIN pg_class AS ix ON ix.oid = indexrelid JOIN pg_class AS tab ON tab.oid = indrelid
           JOIN pg_namespace AS ns ON ns.oid = tab.relnamespace
           JOIN pg_attribute AS col ON col.attrelid = indrelid AND col.attnum = ANY (indkey[0:indnkeyatts - 1])
           LEFT JOIN pg_attribute AS own ON own.attrelid = $3::regclass AND own.attname = col.attname
+          LEFT JOIN family ON family.id = indrelid
         WHERE indisunique AND ns.nspname = $1 AND tab.relname = $2 AND col.attname = ANY ($4::text[])
+          AND (family.id IS NOT NULL OR (SELECT relkind FROM pg_class WHERE oid = $3::regclass) = 'v')
         GROUP BY ix.relname HAVING bool_or(col.attname = ANY ($5::text[]))`,
       [schema, table, this.name, this.#columns, this.#idColumns],
     );

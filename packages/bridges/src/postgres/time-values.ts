@@ -20,16 +20,24 @@ const NUMBER = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?$/;
 const UNIX_TIME = /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d*))?$/;
 /** YYYYMMDD, YYYYMMDDHHMMSS, or the year and the day of the year. */
 const COMPACT_DATE = /^(?:19|20)\d\d(?:\d{4}|\d{10}|\.\d{3})$/;
-/** The date, the hours, the minutes, the seconds, and what follows the time of day. */
-const DATE_AND_TIME = /^(.{6,40}?)(?:T|\s+)(\d\d?):(\d\d)(:\d\d(?:\.\d+)?)?(.*)$/is;
-const BASIC_DATE_AND_TIME = /^(\d{4})(\d\d)(\d\d)[T ](\d\d)(\d\d)(\d\d)?/i;
-const ISO_DATE = /^(\d{4})[-/.](\d\d?)[-/.](\d\d?)$/;
-/** As in `Wed, 01 Jul 2026` and `Wed Jul 01 2026`. */
-const NAMED_DATE = /^(?:[a-z]{3},? )?(?:(\d\d?) ([a-z]{3})|([a-z]{3}) (\d\d?)),? (\d{4})$/i;
+/** The hours, the minutes and the seconds. What surrounds them is the date and the zone, in any order. */
+const TIME_OF_DAY = /(?<![\d+])(\d\d?):(\d\d?)(:\d\d?(?:[.,:]\d+|\.)?)?/;
+/** The same without colons, which must follow the date. */
+const BASIC_TIME_OF_DAY = /(?<=^\d{8}|\dT|[\d-]{8} )(\d\d)(\d\d)(\d\d(?:\.\d+)?)?(?![\d:])/i;
+/** A minus sign within a date is a separator. */
+const SIGNED_NUMBER = /(?:\+|(?<=\s|[AP]M|Z|UTC|GMT)-)\s*\d[\d:]*/i;
+const OFFSET = /^([+-])(\d\d?)(?::?([0-5]\d)(?::00)?)?$/;
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
-const OFFSET = /^\s*([+-])(\d\d?)(?::?([0-5]\d))?$/;
-/** What can follow a time of day without moving it from UTC. */
-const NO_OFFSET = /^(?:\s|[AP]M|BC|AD|Z|UTC|GMT|[+-]00(?::?00)?|\d{4}(?!\d))*$/i;
+const DATE_WORDS: ReadonlySet<string> = new Set(
+  `t at on am pm sept tues weds thur thurs monday tuesday wednesday thursday friday saturday sunday
+  january february march april may june july august september october november december`
+    .split(/\s+/)
+    .flatMap((word) => [word, word.slice(0, 3)]),
+);
+/** Words that leave a time in UTC, but with which an offset is not converted. Any other word may name a zone. */
+const UTC_OR_ERA = /^(?:z|zulu|etc|utc?|gmt|bc|ad)$/;
+/** Longer texts are no times for PostgreSQL. */
+const TIME_LENGTH_MAX = 256;
 
 interface Problem {
   /** Completes "the value for the column". */
@@ -67,26 +75,32 @@ function fromNumber(text: string, type: number): string | Problem | undefined {
 
 /** Returns undefined for a text that has no zone, is in UTC, or is left for PostgreSQL to reject. */
 function inUtc(text: string): string | Problem | undefined {
-  if (text.startsWith('{')) return undefined; // an array in the syntax of PostgreSQL
-  const extended = text.replace(BASIC_DATE_AND_TIME, '$1-$2-$3T$4:$5:$6').replace(/:(?=[Z+-]|$)/i, '');
-  const [, date = '', hours, minutes, seconds = ':00', zone = ''] = DATE_AND_TIME.exec(extended) ?? [];
-  if (NO_OFFSET.test(zone)) return undefined;
+  if (text.startsWith('{') || text.length > TIME_LENGTH_MAX) return undefined; // `{` begins an array of PostgreSQL
+  const extended = text.replace(BASIC_TIME_OF_DAY, (_, hh, mm, ss = '00') => ` ${hh}:${mm}:${ss}`);
+  const [time, hours, minutes, seconds = ':00'] = TIME_OF_DAY.exec(extended) ?? [];
+  if (time === undefined) return undefined;
+  const rest = extended.replace(TIME_OF_DAY, ' ').toLowerCase();
+  const [zone = ''] = SIGNED_NUMBER.exec(rest) ?? [];
+  const words: readonly string[] = rest.match(/[a-z]+/g) ?? [];
+  const others = words.filter((word) => !DATE_WORDS.has(word));
+  if (!/[1-9]/.test(zone) && others.every((word) => UTC_OR_ERA.test(word))) return undefined;
   const [, sign, offsetHours, offsetMinutes = 0] = OFFSET.exec(zone) ?? [];
-  const [year = 0, month = 0, day = 0] = partsOf(date);
-  if (sign === undefined || year < 1000) return UNKNOWN_ZONE;
+  const [year = 0, month = 0, day = 0] = partsOf(rest.replace(SIGNED_NUMBER, ' '), words);
+  if (sign === undefined || others.length > 0 || year < 1000 || year > 9999) return UNKNOWN_ZONE;
   const midnight = new Date(Date.UTC(year, month - 1, day));
   const isDay = midnight.getUTCMonth() === month - 1 && midnight.getUTCDate() === day;
-  const local = 60 * Number(hours) + Number(minutes);
+  const half = ['am', 'pm'].findIndex((word) => words.includes(word));
+  if (half >= 0 && Number(hours) > 12) return undefined;
+  const local = 60 * (half < 0 ? Number(hours) : (Number(hours) % 12) + 12 * half) + Number(minutes);
   if (!isDay || local > 24 * 60 || Number(minutes) > 59 || Number(offsetHours) > 15) return undefined;
   const offset = Number(`${sign}1`) * (60 * Number(offsetHours) + Number(offsetMinutes));
   return `${new Date(midnight.getTime() + 60_000 * (local - offset)).toISOString().slice(0, -8)}${seconds}Z`;
 }
 
 /** Returns the year, the month and the day, or nothing if they depend on the database's DateStyle. */
-function partsOf(date: string): number[] {
-  const iso = ISO_DATE.exec(date);
-  if (iso !== null) return iso.slice(1).map(Number);
-  const [, day, name, nameFirst, daySecond, year] = NAMED_DATE.exec(date) ?? [];
-  const month = MONTHS.indexOf((name ?? nameFirst ?? '').toLowerCase()) + 1;
-  return month === 0 ? [] : [Number(year), month, Number(day ?? daySecond)];
+function partsOf(date: string, words: readonly string[]): number[] {
+  const numbers = (date.replace(/^(\d{4})(\d\d)(\d\d)/, '$1-$2-$3').match(/\d+/g) ?? []).map(Number);
+  const month = MONTHS.findIndex((name) => words.some((word) => word.startsWith(name))) + 1;
+  if (month === 0) return numbers.length === 3 ? numbers : [];
+  return numbers.length === 2 ? [Math.max(...numbers), month, Math.min(...numbers)] : [];
 }
