@@ -33,3 +33,29 @@ it.each(['postgres://db', 'mqtt://cloud'])('a bridge to %s waits instead of evic
   await two.idle();
   expect([bridge.state.kind, texts(reader)]).toEqual(['connected', payloads]);
 });
+
+it('a resend needs no space for the expired dead letters before and after those that it sends', async () => {
+  await using two = await TwoBrokers.start({ edge: { engine: { streams: streamOf(10_000) } } });
+  let accepted: string[] | undefined;
+  const write: Sink['write'] = async (batch, work) =>
+    accepted ? void accepted.push(...batch.map(({ payload }) => String(payload).trim())) : sink.write(batch, work);
+  const bridge = await two.startBridge(
+    { url: ['http://erp'], out: ['t/#'] },
+    { createSink: () => ({ ...sink, write }) },
+  );
+  const resend = async (includeExpired: boolean) => {
+    accepted = [];
+    const { expired } = await bridge.resendDeadLetters({ includeExpired });
+    for (let step = 0; step < 6; step++) await two.advance(1000);
+    return [bridge.state.kind, expired, accepted.sort()];
+  };
+  for (const [label, messageExpiryInterval] of Object.entries({ a: 3, b: 3, c: 3, live: 600, d: 3, e: 3 })) {
+    await two.edge.broker.publish({ topicName: 't/a', payload: label.padEnd(1000), qos: 1, messageExpiryInterval });
+    await two.idle();
+  }
+  await two.advance(5000);
+  expect(await resend(false)).toEqual(['connected', 5, ['live']]);
+  expect(await resend(false)).toEqual(['connected', 5, []]);
+  expect(await resend(true)).toEqual(['connected', 0, ['a', 'b', 'c', 'd', 'e']]);
+  expect(await resend(true)).toEqual(['connected', 0, []]);
+});

@@ -260,6 +260,11 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
          CREATE TABLE rest PARTITION OF readings (UNIQUE (id)) DEFAULT`,
       ],
       [
+        "the key of a view's table",
+        `ALTER TABLE readings ADD UNIQUE (id); ALTER TABLE readings RENAME TO viewed;
+         CREATE VIEW readings AS SELECT * FROM viewed`,
+      ],
+      [
         'a key that the user may not read',
         `CREATE UNIQUE INDEX ON readings (id); CREATE ROLE blind LOGIN; GRANT CREATE ON SCHEMA public TO blind;
          GRANT INSERT (time, device, celsius, id) ON readings TO blind`,
@@ -277,6 +282,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
         refused: [],
       });
       expect(await rows('count(*)::int AS rows, count(DISTINCT id)::int AS ids')).toEqual([{ rows: 14, ids: 14 }]);
+      if (setup.includes('VIEW')) await server.ask('DROP VIEW readings; ALTER TABLE viewed RENAME TO readings');
     });
 
     it.each(['(time, device)', '(time, device) INCLUDE (id)'])(
@@ -288,6 +294,16 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
         expect(await write(sinkTo(), messages(5, 1))).toEqual(new Map([[0, named]]));
       },
     );
+
+    it.each([
+      ['a trigger', () => trigger('INSERT INTO alarms VALUES (1)')],
+      ['a rule', () => 'CREATE RULE alarm AS ON INSERT TO readings DO ALSO INSERT INTO alarms VALUES (1)'],
+    ])('rejects a conflict that %s causes in another table', async (_, setup) => {
+      await server.ask(`DROP TABLE IF EXISTS alarms; CREATE TABLE alarms (id int PRIMARY KEY);
+        INSERT INTO alarms VALUES (1); ALTER TABLE readings ADD PRIMARY KEY (time, id); ${setup()}`);
+      const named = expect.stringContaining('unique constraint "alarms_pkey"');
+      expect(await writeCounting(sinkTo(keyed), messages(7, 1))).toEqual({ duplicates: 0, refused: [named] });
+    });
 
     it('gives equal QoS 0 messages of one millisecond a row each', async () => {
       await server.ask('ALTER TABLE readings ADD PRIMARY KEY (time, id)');
@@ -359,18 +375,47 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
       '20260701T013000+0200',
       'Wed, 01 Jul 2026 01:30:00 +0200',
       'Tue, 30 Jun 2026 23:30:00 GMT',
+      '01/Jul/2026:01:30:00 +0200',
+      '2026-07-01,01:30:00+02',
+      '2026-07-01_01:30:00+02',
+      '2026-07-01T013000+0200',
+      '20260701T01:30:00+02',
+      '20260701T013000.0+0200',
+      'July 1, 2026 01:30:00 +0200',
+      'June 30, 2026 7:30 PM -04:00',
+      '01-Jul-2026 01:30:00 +0200',
+      'Wed Jul 01 01:30:00 +0200 2026',
+      '2026-7-1 1:30:0+02:00',
+      '2026-6-30 23:30:0',
+      '2026-06-30 23:30:00 Etc/UTC',
     ];
     const invalid = ['2026-02-30T01:30:00+02:00', '2026-07-01 01:30:00 CEST', '01.07.2026 01:30:00+02'];
     const refused = await write(
       sink,
       [...invalid, ...same].map((text) => sinkMessage(text)),
     );
-    expect(invalid.map((_, index) => refused.get(index))).toEqual(
+    expect(Array.from([...invalid, ...same].keys()).flatMap((index) => refused.get(index) ?? [])).toEqual(
       [/out of range/, /time zone/, /time zone/].map((one) => expect.stringMatching(one)),
     );
     expect(await rows('DISTINCT local::text, day::text')).toEqual([
       { local: '2026-06-30 23:30:00', day: '2026-06-30' },
     ]);
+  });
+
+  it('writes an expired dead letter on request, after later ones were resent', async () => {
+    await using two = await TwoBrokers.start({ edge: { engine: { streams: ['refused $refused/#'] } } });
+    const { bridge, passUntil } = await startBridge(two);
+    await server.ask('ALTER TABLE readings ADD CONSTRAINT closed CHECK (false)');
+    for (const [device, messageExpiryInterval] of Object.entries({ short: 30, long: 6000 }))
+      await two.edge.broker.publish({ topicName: `sensors/${device}`, payload: '{}', qos: 1, messageExpiryInterval });
+    await passUntil(() => bridge.stats.refused === 2);
+    await server.ask('ALTER TABLE readings DROP CONSTRAINT closed');
+    await two.advance(31_000);
+    for (const [index, includeExpired] of [false, true].entries()) {
+      await bridge.resendDeadLetters({ includeExpired });
+      await passUntil(() => bridge.stats.sent > index);
+      expect(await rows()).toEqual([{ rows: index + 1 }]);
+    }
   });
 
   it('stores bytes unchanged', async () => {

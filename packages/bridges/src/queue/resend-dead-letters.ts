@@ -1,12 +1,13 @@
 // Resends the dead letters of a bridge. They are not republished. Instead, the bridge's session subscribes to their
 // offset range and drains it like the backlog of a retired filter. No other subscriber receives them, and a resend
 // survives a restart. The queue record stores the last resent offset, so that each dead letter is resent once.
-// One that has expired or has no route is therefore stored again, where a later resend finds it.
+// One in the range that has expired or has no route is therefore stored again, where a later resend finds it. The range
+// leaves out the expired ones at both ends, which are usually all of them, because their copies could fill the stream.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { deadLetterPrefix, deadlineOf, isInbound } from '../contract/dead-letter-format.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
-import { resumeOffset } from '../contract/stream-checkpoint.js';
+import { type Checkpoint, resumeOffset } from '../contract/stream-checkpoint.js';
 import type { StreamEntry } from '../contract/stream-reader-interface.js';
 import type { TopicRoutes } from '../contract/topic-routes.js';
 import { connectLocal, IGNORED, type LocalBroker, replayFrom, streamsOf, subscribeLocal } from './local-session.js';
@@ -31,8 +32,22 @@ export interface ResendOptions {
   readonly includeExpired?: boolean | undefined;
 }
 
+interface OffsetRange {
+  readonly from: number;
+  /** Exclusive. */
+  readonly until: number;
+}
+
+/** `resent` in the queue record. */
+interface Resent extends Checkpoint {
+  /** The expired dead letters before the checkpoint that were left out. */
+  readonly skipped?: readonly OffsetRange[] | undefined;
+}
+
 /** Counting is limited because an operator is waiting for the result. */
 const COUNTED_MAX = 10_000;
+/** Bounds the queue record. Beyond it, expired dead letters are stored again. */
+const SKIPPED_RANGES_MAX = 64;
 
 export class DeadLetterResender {
   /** Whether enqueue() must be called before the next session opens. */
@@ -62,7 +77,7 @@ export class DeadLetterResender {
   async enqueue(): Promise<void> {
     this.isRequested = false;
     try {
-      await queueDeadLetters(this.#name, this.#deps);
+      await queueDeadLetters(this.#name, this.#deps, { includeExpired: this.includesExpired });
     } catch (error) {
       this.isRequested = true;
       throw error;
@@ -82,41 +97,94 @@ export async function countDeadLetters(
     count.hasMore = count.letters + count.unrouted + count.expired === COUNTED_MAX;
     if (count.hasMore) break;
     const topic = letter.topicName.slice(deadLetterPrefix(name).length);
-    const hasExpired = (deadlineOf(letter) ?? Number.POSITIVE_INFINITY) <= deps.clock.wallTime();
     if (out !== undefined && out.find(topic) === undefined) count.unrouted++;
-    else count[hasExpired && !includeExpired ? 'expired' : 'letters']++;
+    else count[hasExpired(letter, deps.clock) && !includeExpired ? 'expired' : 'letters']++;
   }
   return count;
 }
 
 /** Adds the dead letters to the queue, which must have no reader. Errors: UNREACHED, MetaError, StorageError. */
-export async function queueDeadLetters(name: string, deps: DeadLetterResenderDeps): Promise<void> {
-  const { broker, records } = deps;
-  let first: StreamEntry | undefined;
+export async function queueDeadLetters(
+  name: string,
+  deps: DeadLetterResenderDeps,
+  { includeExpired = true }: ResendOptions = {},
+): Promise<void> {
+  const { broker, records, clock } = deps;
+  const { fresh, skipped } = await unsent(name, deps);
+  const ranges: OffsetRange[] = [];
+  for (const range of skipped) {
+    // Retention may have deleted its beginning, which a subscription would report as a loss.
+    for await (const { position } of lettersIn(range, name, broker)) {
+      ranges.push({ ...range, from: position });
+      break;
+    }
+  }
+  const kept = includeExpired ? [] : ranges.splice(0);
+  const skips = !includeExpired && kept.length < SKIPPED_RANGES_MAX;
+  let start: number | undefined;
+  let from: number | undefined;
   let last: StreamEntry | undefined;
-  for await (last of pending(name, deps)) first ??= last;
+  for await (const letter of fresh) {
+    start ??= letter.position;
+    if (skips && hasExpired(letter, clock)) continue;
+    from ??= letter.position;
+    last = letter;
+  }
   const record = await records.get(name);
   const shard = broker.admin.bridges.shardOf(filterOf(name));
-  if (first === undefined || last === undefined || record === undefined || shard === undefined) return;
-  const next = last.position + 1;
-  const topicFilter = replayFrom(`range-${shard}-${first.position}-${next}`, filterOf(name));
+  if (record === undefined || shard === undefined) return;
+  let resent: Resent = record.resent ?? { next: 0 };
+  if (start !== undefined && from !== undefined && last !== undefined) {
+    resent = { next: last.position + 1, last: { shard, publishedAtMs: last.publishedAtMs } };
+    ranges.push({ from, until: resent.next });
+    if (start < from) kept.push({ from: start, until: from });
+  }
+  if (ranges.length === 0) return;
   const local = await connectLocal({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
   try {
-    // No Local must be off, because the bridge published these messages itself.
-    await subscribeLocal(local, { topicFilter, isIdentified: true, noLocal: false });
+    for (const range of ranges) {
+      const topicFilter = replayFrom(`range-${shard}-${range.from}-${range.until}`, filterOf(name));
+      // No Local must be off, because the bridge published these messages itself.
+      await subscribeLocal(local, { topicFilter, isIdentified: true, noLocal: false });
+    }
   } finally {
     local.close('the dead letters are queued');
   }
-  await records.put(name, { ...record, resent: { next, last: { shard, publishedAtMs: last.publishedAtMs } } });
+  resent = { ...resent, skipped: kept.length > 0 ? kept : undefined };
+  await records.put(name, { ...record, resent });
 }
 
 const filterOf = (name: string): string => `${deadLetterPrefix(name)}#`;
 
-async function* pending(name: string, { broker, records }: DeadLetterResenderDeps): AsyncGenerator<StreamEntry> {
+const hasExpired = (letter: StreamEntry, clock: Clock): boolean =>
+  (deadlineOf(letter) ?? Number.POSITIVE_INFINITY) <= clock.wallTime();
+
+/** Returns the dead letters after the last resent one, and the ranges of expired ones before it. */
+async function unsent(name: string, { broker, records }: DeadLetterResenderDeps) {
   const filter = filterOf(name);
   const read = streamsOf(broker);
-  if (broker.admin.bridges.shardOf(filter) === undefined) return;
-  const { resent = { next: 0 } } = (await records.get(name)) ?? {};
-  const position = await resumeOffset(resent, { filter, read });
-  if (position !== undefined) yield* read(filter, { position });
+  const shard = broker.admin.bridges.shardOf(filter);
+  const resent: Resent = (await records.get(name))?.resent ?? { next: 0 };
+  const position = shard === undefined ? undefined : await resumeOffset(resent, { filter, read });
+  return {
+    fresh: position === undefined ? [] : read(filter, { position }),
+    skipped: (resent.last?.shard === shard && resent.skipped) || [],
+  };
+}
+
+async function* lettersIn(
+  { from, until }: OffsetRange,
+  name: string,
+  broker: LocalBroker,
+): AsyncGenerator<StreamEntry> {
+  for await (const letter of streamsOf(broker)(filterOf(name), { position: from })) {
+    if (letter.position >= until) return;
+    yield letter;
+  }
+}
+
+async function* pending(name: string, deps: DeadLetterResenderDeps): AsyncGenerator<StreamEntry> {
+  const { fresh, skipped } = await unsent(name, deps);
+  yield* fresh;
+  for (const range of skipped) yield* lettersIn(range, name, deps.broker);
 }

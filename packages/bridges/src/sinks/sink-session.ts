@@ -14,7 +14,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { BridgeStats, OnDiscarded, Stall } from '../contract/bridge-stats.js';
 import { type DeadLetter, formerIdOf, formerReasonOf, refusedAtMsOf } from '../contract/dead-letter-format.js';
-import { dueMsOf, isExpired } from '../contract/message-expiry.js';
+import { dueMsOf, expiresAtMsOf, isExpired } from '../contract/message-expiry.js';
 import type { Reason } from '../contract/reason.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
 import type { Routed, TopicRoutes } from '../contract/topic-routes.js';
@@ -523,7 +523,8 @@ class RoutedMessage implements SinkMessage {
     this.retain = message.retain;
     this.properties = message.properties ?? {};
     this.publishedAtMs = publishedAtMs;
-    this.offset = offset;
+    // An expired dead letter may be resent after later ones, whose checkpoint must not count for it.
+    this.offset = expiresAtMsOf(message) !== undefined && dueMsOf(message) === NEVER ? undefined : offset;
     this.shard = from.position === undefined ? undefined : Number.parseInt(from.position, 10);
     this.storedAtMs = refusedAtMsOf(message);
     this.isRepeated = message.dup;
