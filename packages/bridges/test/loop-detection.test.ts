@@ -5,11 +5,14 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { type BridgeSettings, startBridges } from '../src/index.js';
-import { pathOf, withPath } from '../src/mqtt/bridge-path.js';
+import { isLoop, pathOf, withPath } from '../src/mqtt/bridge-path.js';
 import { MemoryRecords, TwoBrokers, taken } from './two-brokers.js';
 
-/** Publishes one message in a ring of three. Returns how often each broker has had it, and the dropped loops. */
-async function goRound(routes: Pick<BridgeSettings, 'in' | 'out'>, options: TestBrokerOptions = {}) {
+/**
+ * Publishes one message in a ring of three, in which each broker has a bridge to those that are `steps` ahead. Returns
+ * how often each broker has had it, and the dropped loops.
+ */
+async function goRound(routes: Pick<BridgeSettings, 'in' | 'out'>, options: TestBrokerOptions = {}, steps = [1]) {
   const clock = new ManualClock();
   const auth = { anonymous: 'everywhere' } as const;
   const ring = await Promise.all(['a', 'b', 'c'].map(() => TestBroker.start({ clock, auth, ...options })));
@@ -21,18 +24,20 @@ async function goRound(routes: Pick<BridgeSettings, 'in' | 'out'>, options: Test
   const ids = await Promise.all(ring.map(({ broker }) => broker.clusterId()));
   const settings = { url: ['mqtt://next'], path: true, published_at: false, keep_alive_seconds: 60, notify: false };
   const bridges = ring.flatMap((here, n) =>
-    startBridges(
-      { next: { ...settings, preset: 'none', ...routes } },
-      {
-        clock,
-        prng: createPrng(n),
-        logger: nullLogger,
-        clusterId: ids[n] ?? '',
-        isOwner: () => true,
-        broker: here.broker,
-        records: new MemoryRecords(here),
-        dial: async () => (ring[(n + 1) % 3] as TestBroker).openStream(),
-      },
+    steps.flatMap((step) =>
+      startBridges(
+        { [`ahead${step}`]: { ...settings, preset: 'none', ...routes } },
+        {
+          clock,
+          prng: createPrng(n),
+          logger: nullLogger,
+          clusterId: ids[n] ?? '',
+          isOwner: () => true,
+          broker: here.broker,
+          records: new MemoryRecords(here),
+          dial: async () => (ring[(n + step) % 3] as TestBroker).openStream(),
+        },
+      ),
     ),
   );
   await idle();
@@ -58,10 +63,59 @@ it.each([
   20_000,
 );
 
-it('a ring ends although each broker rewrites the topic', async () => {
-  const options = { rewrite: [`publish ring/# -> ring/again/\${1}`] };
-  expect(await goRound({ out: ['ring/#'], in: [] }, options)).toEqual({ copies: [6, 6, 6], looped: 1 });
-}, 20_000);
+const stamp = ({ payload }: { payload: Buffer }) => ({ payload: Buffer.from(`${payload}+`) });
+
+describe.each<[string, TestBrokerOptions]>([
+  ['rewrites the topic', { rewrite: [`publish ring/# -> ring/again/\${1}`] }],
+  ['changes what is published', { hooks: { onPublish: stamp } }],
+  ['changes what is delivered', { hooks: { onDeliver: stamp } }],
+])('if each broker %s', (_, options) => {
+  it('a ring repeats nothing', async () => {
+    expect(await goRound({ out: ['ring/#'], in: [] }, options)).toEqual({ copies: [1, 1, 1], looped: 1 });
+  }, 20_000);
+
+  it.each([
+    ['sends', { out: ['ring/#'], in: [] }],
+    ['fetches', { out: [], in: ['ring/#'] }],
+  ])(
+    'a mesh that %s has one copy for each way',
+    async (_, routes) => {
+      expect((await goRound(routes, options, [1, 2])).copies).toEqual([1, 2, 2]);
+    },
+    20_000,
+  );
+});
+
+describe('changes by a client or another product', () => {
+  /** Returns how many bridges a message passes, if it changes at each site and then takes the ways that `next` gives. */
+  function hopsOf(change: Partial<Record<'topicName' | 'payload', true>>, next: (site: number) => number[]): number {
+    const flags = { qos: 1, retain: false, dup: false, packetId: 1 } as const;
+    const arrived: [number, PublishPacket['properties']][] = [[0, undefined]];
+    for (const [n, [site, properties]] of arrived.entries()) {
+      if (n > 1000) break;
+      const content = {
+        topicName: change.topicName ? `t/${n}` : 't',
+        payload: Buffer.from(change.payload ? `${n}` : ''),
+      };
+      const path = pathOf({ ...flags, ...content, properties });
+      for (const to of next(site))
+        if (!isLoop(path, [`${to}`])) arrived.push([to, withPath(properties, content, path, [`${site}`])]);
+    }
+    return arrived.length - 1;
+  }
+
+  it('to the payload cause few copies in a mesh', () => {
+    expect(hopsOf({ payload: true }, (site) => [(site + 1) % 3, (site + 2) % 3])).toBe(22);
+  });
+
+  it('let a request have 16 replies in turn', () => {
+    expect(hopsOf({ topicName: true }, (site) => [1 - site])).toBe(17);
+  });
+
+  it('never end a message on its way to a new site', () => {
+    expect(hopsOf({ topicName: true, payload: true }, (site) => (site < 20 ? [site + 1] : []))).toBe(20);
+  });
+});
 
 it('a path that 0.14.0 has extended counts, although that bridge has renamed the topic', () => {
   const packet = { topicName: 'a', payload: Buffer.from('1'), qos: 1, retain: false, dup: false, packetId: 1 } as const;
@@ -96,6 +150,20 @@ describe.each([
     await two.idle();
     expect([taken(asking).length, two.bridge.stats.looped]).toEqual([arrivals, 1 - arrivals]);
   });
+});
+
+it('a reply arrives although a hook has changed it and its request', async () => {
+  const options = { hooks: { onPublish: stamp } };
+  await using two = await TwoBrokers.start({ edge: options, cloud: options });
+  await two.startBridge({ out: ['up/#'], in: ['down/#'] });
+  const [asking, serving] = [await two.edge.connect(), await two.cloud.connect()];
+  await Promise.all([asking.subscribe('down/#'), serving.subscribe('up/#')]);
+  asking.publish({ topicName: 'up/x', payload: 'request', qos: 1 });
+  await two.idle();
+  for (const { payload, properties } of taken(serving))
+    serving.publish({ topicName: 'down/x', payload, qos: 1, properties });
+  await two.idle();
+  expect(taken(asking).map(({ payload }) => String(payload))).toEqual(['request++++']);
 });
 
 it('dead letters and certificates inherit no path', async () => {

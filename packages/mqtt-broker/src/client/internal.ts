@@ -9,7 +9,12 @@ export {
   describeReason,
 } from '../api/client/client-connection.js';
 export { type DialOptions, dialSocket, dialUrl, isMqttUrl } from '../api/client/dial-socket.js';
-export { BRIDGE_CHECK, type UserProperty, withoutBridgePath } from '../protocol/bridge-loop-detection.js';
+export {
+  BRIDGE_CHECK,
+  bridgeChecksumOf,
+  type UserProperty,
+  withoutBridgePath,
+} from '../protocol/bridge-loop-detection.js';
 export type { BridgeSources, BridgeStreamPart } from '../protocol/bridge-source-interface.js';
 export { INBOUND_REASON_PREFIX } from '../protocol/dead-letter-format.js';
 export { idempotencyKeyOf } from '../protocol/idempotency-key.js';

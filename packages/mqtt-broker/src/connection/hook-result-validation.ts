@@ -5,6 +5,7 @@
 //   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
 import { bytesOf, canBeSent, WIRE_LIMITS } from '../protocol/application-message.js';
+import { keepingBridgePath } from '../protocol/bridge-loop-detection.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
 import { lowerQoS } from '../sessions/delivery/effective-qos.js';
@@ -20,7 +21,8 @@ export function changedPacket(packet: PublishPacket, answer: unknown): PublishPa
   if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
   if (topicName !== packet.topicName && checkTopicName(topicName, WIRE_LIMITS) !== undefined) return undefined;
   if (properties !== packet.properties && !canBeSent(properties)) return undefined;
-  return { ...packet, topicName, payload, retain, properties };
+  const kept = keepingBridgePath(packet, { topicName, payload, properties });
+  return { ...packet, topicName, payload, retain, properties: kept };
 }
 
 export function changedRequest(
@@ -64,9 +66,12 @@ export function changedDelivery(message: DeliveredMessage, answer: unknown): Del
   const payload = bytesOf(given);
   if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
   if (topicName !== message.topicName && checkTopicName(topicName, WIRE_LIMITS) !== undefined) return undefined;
-  if (!('properties' in answer) || answer.properties === message.properties) return { topicName, payload, retain };
-  const { properties } = answer;
-  return canBeSent(properties) ? { topicName, payload, retain, properties } : undefined;
+  const left = 'properties' in answer ? answer.properties : message.properties;
+  if (left !== message.properties && !canBeSent(left)) return undefined;
+  const properties = keepingBridgePath(message, { topicName, payload, properties: left });
+  return properties === message.properties
+    ? { topicName, payload, retain }
+    : { topicName, payload, retain, properties };
 }
 
 const isFilter = (text: string): boolean => parseTopicFilter(text, WIRE_LIMITS).kind !== 'invalid';

@@ -6,6 +6,7 @@ import { type Authorizer, bridgeAuthorizer, protectPresence } from '../access/au
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { StreamControl } from '../engine/contract/engine-contract.js';
+import { keepingBridgePath } from '../protocol/bridge-loop-detection.js';
 import { MqttError } from '../protocol/errors.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
@@ -123,7 +124,9 @@ class TimestampHooks extends BridgeHooks {
     if (answer === false) return answer;
     const { publishedAtMs = 0, expiresAtMs } = message;
     const publishedAt = String(publishedAtMs || this.#clock.wallTime());
-    const { userProperties: given = [] } = message.properties ?? {};
+    const { topicName = message.topicName, payload = message.payload } = answer === true ? message : answer;
+    const { userProperties: given = [] } =
+      keepingBridgePath(message, { topicName, payload, properties: message.properties }) ?? {};
     const { at } = context;
     const place = at === undefined ? [] : [[STORED_AT, `${at.shard}-${at.offset}`] as const];
     const userProperties = [...given, ...place, [PUBLISHED_AT, publishedAt] as const];

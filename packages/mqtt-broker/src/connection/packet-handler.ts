@@ -25,6 +25,7 @@ import {
 import { PayloadWait, type WaitingClient } from '../limits/payload-wait.js';
 import type { Uploader } from '../network/buffers/inbound-memory-budget.js';
 import type { ClientTransport } from '../network/transport/transport.js';
+import { keepingBridgePath } from '../protocol/bridge-loop-detection.js';
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { type DecoderPace, FrameDecoder } from '../protocol/frame-decoder.js';
@@ -668,7 +669,10 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if ('why' in address) {
       reportRefused(this.#deps, this.#owner, { action: 'publish', topic, why: () => address.why });
       link.onPublish(packet, { refusal: ReasonCode.topicNameInvalid });
-    } else this.#authorizePublish(link, { ...packet, topicName: address.topicName }, address.delaySeconds);
+    } else {
+      const moved = { ...packet, topicName: address.topicName };
+      this.#authorizePublish(link, { ...moved, properties: keepingBridgePath(packet, moved) }, address.delaySeconds);
+    }
   }
 
   #authorizePublish(link: LinkToSession, packet: PublishPacket, delaySeconds: number | undefined): void {

@@ -1,4 +1,6 @@
-import type { Properties } from './packets.js';
+import { crc32 } from '@robustmq/stdx/crc32';
+import { hash32 } from '@robustmq/stdx/hash32';
+import type { Properties, PublishPacket } from './packets.js';
 
 /**
  * The user property that carries a cluster id. A message has one for each cluster it has passed through. A bridge sends
@@ -10,6 +12,29 @@ export const BRIDGE_PATH = 'bridge-path';
 export const BRIDGE_CHECK = 'bridge-check';
 
 export type UserProperty = readonly [name: string, value: string];
+
+type Content = Pick<PublishPacket, 'topicName' | 'payload'>;
+type Marked = Content & { readonly properties?: Properties | undefined };
+
+/** Returns `<topic>.<payload>`, the checksums with which a `bridge-check` ends. */
+export const bridgeChecksumOf = ({ topicName, payload }: Content): string =>
+  `${(hash32(topicName) >>> 0).toString(36)}.${(crc32(payload) >>> 0).toString(36)}`;
+
+/**
+ * Returns the properties for a message that a rewrite rule or a hook has changed. It is still the same message, so a
+ * path that counted before must count afterwards. Otherwise each broker of a mesh would send it to all others again.
+ */
+export function keepingBridgePath(before: Content, after: Marked): Properties | undefined {
+  const { properties } = after;
+  if (before.topicName === after.topicName && before.payload === after.payload) return properties;
+  const given = properties?.userProperties;
+  const check = given?.findLast(([name]) => name === BRIDGE_CHECK);
+  if (given === undefined || check === undefined) return properties;
+  const former = bridgeChecksumOf(before);
+  if (!check[1].endsWith(`.${former}`)) return properties;
+  const renewed: UserProperty = [BRIDGE_CHECK, check[1].slice(0, -former.length) + bridgeChecksumOf(after)];
+  return { ...properties, userProperties: given.map((one) => (one === check ? renewed : one)) };
+}
 
 /** A message that is derived from another has passed no bridge yet. */
 export const withoutBridgePath = (userProperties: readonly UserProperty[]): UserProperty[] =>
