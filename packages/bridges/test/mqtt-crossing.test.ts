@@ -96,6 +96,34 @@ it.each([0, 1] as const)('values at QoS %i that cross on a working link end equa
   await expectBoth(two, 'there');
 });
 
+it('the winner returns at QoS 1, so that a persistent session gets it after the loser', async () => {
+  await using two = await mirrored();
+  const reader = await two.cloud.connect({ keepAlive: 0 });
+  await reader.subscribe('s/0', { qos: 1 });
+  await Promise.all([set(two.edge, 'here'), set(two.cloud, 'there')]);
+  await pass(two, 10_000);
+  const window = taken(reader);
+  await two.idle();
+  const all = [...window, ...taken(reader)];
+  expect(all.map(({ payload, qos }) => `${payload} ${qos}`)).toEqual(['there 1', 'here 1', 'there 1']);
+});
+
+it('queued messages arrive once and in order while winners are in flight', async () => {
+  await using two = await mirrored();
+  const reader = await two.cloud.connect({ keepAlive: 0 });
+  await reader.subscribe('s/log', { qos: 0 });
+  await Promise.all([set(two.edge, 'here'), set(two.cloud, 'there')]);
+  await pass(two, 3 * DELAY_MS);
+  const hasReturned = () => String(two.cloud.broker.admin.topic('s/0').retained?.payload) === 'there';
+  for (let left = 100; left > 0 && !hasReturned(); left--) await two.advance(DELAY_MS);
+  const { sent } = two.bridge.stats;
+  const payloads = Array.from({ length: 30 }, (_, n) => `${n}`);
+  for (const payload of payloads) await two.edge.broker.publish({ topicName: 's/log', payload, qos: 1 });
+  await pass(two, 10_000);
+  expect([sent, taken(reader).map(({ payload }) => String(payload))]).toEqual([TOPICS.length, payloads]);
+  expect(two.bridge.stats).toMatchObject({ sent: 2 * TOPICS.length + payloads.length, repeated: 0 });
+});
+
 it('a value that follows the other side’s is not sent back', async () => {
   await using two = await mirrored();
   const reader = await two.cloud.connect({ keepAlive: 0 });

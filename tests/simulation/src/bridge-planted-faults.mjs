@@ -11,10 +11,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     violations: [LOST],
     file: RELAY,
     changes: [
-      [
-        'else this.#inFlight.set(packet.packetId, item);',
-        'else { this.#inFlight.set(packet.packetId, item); this.#done(packet); }',
-      ],
+      ['else this.#inFlight.set(packetId, item);', 'else { this.#inFlight.set(packetId, item); this.#done(packet); }'],
     ],
   },
   {
@@ -24,7 +21,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: RELAY,
     changes: [
       [
-        'const packetId = qos === 0 ? 0 : packet.packetId;',
+        'const packetId = qos === 0 ? 0 : packet.packetId || this.#newId(this.#inFlight);',
         'const packetId = qos === 0 ? 0 : (packet.packetId % 3) + 1;',
       ],
       [
@@ -38,7 +35,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     what: 'after a reconnect, new messages are sent before resent ones',
     violations: [/^the order is /],
     file: RELAY,
-    changes: [['if (this.#blocked.length === 0 && this.#mayForward(packet))', 'if (!packet.dup)']],
+    changes: [['if (this.#blocked.length === 0 && this.#mayForward(item))', 'if (!packet.dup)']],
   },
   {
     name: 'error-is-refusal',

@@ -88,7 +88,7 @@ export class CrossedValues {
     this.#acknowledged++;
   }
 
-  /** Records a retained message that is sent. `packetId` is 0 if no PUBACK will follow. */
+  /** Records a retained message that is sent. `packetId` is 0 unless it comes from the queue and gets a PUBACK. */
   onSent(value: Pick<PublishPacket, 'topicName' | 'payload'>, packetId: number): void {
     const { topicName } = value;
     const before = this.#sent.get(topicName);
@@ -155,7 +155,7 @@ export class CrossedValues {
       // Two sites that return values to the same broker in step would swap them forever.
       else if (!sent.isReturn || prng.chance(0.5)) {
         this.#sent.set(topicName, { ...this.#entry(undefined), returned: digestOf(value), isReturn: true });
-        sink.sendRetained(withoutPath(value));
+        sink.sendRetained(withoutPath(value), 1); // sessions that have queued the crossing value must queue this one
       }
     }
   }

@@ -5,6 +5,7 @@
 //   - A message that is lowered to QoS 0 is acknowledged after the destination has read it; see unconfirmed-messages.ts.
 //   - An outbound message keeps the packet id that the local broker assigned, so acknowledgements cannot be confused.
 //     After a reconnect, the local session redelivers in-flight messages with the same ids, before any new message.
+//     A value of the retained sync at QoS 1 borrows a free id. A message that has that id waits for its PUBACK.
 //   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts.
 //   - An error does not count as a rejection. Both connections close, and the messages are resent after the reconnect.
 
@@ -142,6 +143,8 @@ interface Outbound {
   readonly packet: PublishPacket;
   readonly sequence: number;
   readonly source: 'queue' | 'sync';
+  /** The QoS toward the remote broker. That of the packet says whether the local broker awaits a PUBACK. */
+  readonly qos: PublishPacket['qos'];
   readonly path: Path;
   /** Whether the remote broker has accepted a later retained message on the topic. */
   isSuperseded?: boolean;
@@ -275,7 +278,7 @@ export class MessageRelay {
   }
 
   /** Handles a message from the local broker. */
-  send(packet: PublishPacket, source: Outbound['source'] = 'queue'): void {
+  send(packet: PublishPacket, source: Outbound['source'] = 'queue', qos: Outbound['qos'] = packet.qos): void {
     const { out, unforwardedTopic } = this.#options;
     const { stats } = this.#deps;
     const routed = out.find(packet.topicName);
@@ -288,8 +291,8 @@ export class MessageRelay {
     } else {
       // The retained sync repeats its own messages.
       if (packet.qos === 0 && source === 'queue') this.#deps.allowance.carriesQos0 = true;
-      const item = { packet, topicName: routed.topic, sequence: this.#sequence++, source, path };
-      if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(item);
+      const item = { packet, topicName: routed.topic, sequence: this.#sequence++, source, qos, path };
+      if (this.#blocked.length === 0 && this.#mayForward(item)) this.#forward(item);
       else if (!this.#dropIfLate(item)) this.#block(item);
     }
     this.#pauseIfFull();
@@ -379,17 +382,17 @@ export class MessageRelay {
     return 2 * this.#blockedOfSync <= this.#blocked.length && !this.#remote.isFull;
   }
 
-  /** Sends a retained message that the remote broker has missed. It has no local packet id, so it is sent at QoS 0. */
-  sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState): void {
+  /** Sends a retained message that the remote broker has missed. */
+  sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState, qos: 0 | 1 = 0): void {
     const value = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
     const packet = withExpiry(value, { isDated: false }, this.#deps.clock);
-    this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet, 'sync');
+    this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet, 'sync', qos);
   }
 
-  #mayForward({ payload, qos }: PublishPacket): boolean {
+  #mayForward({ packet: { payload, packetId }, qos }: Outbound): boolean {
     const { messagesPerSecondMax, windowBytes } = this.#options.preset;
     if (this.#isCollecting || this.#readsAhead || (qos > 0 && this.#inFlight.size >= this.#limits.window)) return false;
-    if (this.#inSecond >= messagesPerSecondMax) return false;
+    if (this.#inSecond >= messagesPerSecondMax || this.#inFlight.has(packetId)) return false;
     if (this.#inFlight.size > 0 && this.#bytesInFlight + payload.length > windowBytes) return false;
     return this.#inFlight.size + this.#rejecting === 0 || !this.#deps.history.poison.isSuspected;
   }
@@ -404,7 +407,7 @@ export class MessageRelay {
   }
 
   #sendBlocked(): void {
-    for (let [next] = this.#blocked; next !== undefined && this.#mayForward(next.packet); [next] = this.#blocked) {
+    for (let [next] = this.#blocked; next !== undefined && this.#mayForward(next); [next] = this.#blocked) {
       if (!this.#remote.isOpen) return;
       this.#blocked.shift();
       this.#blockedBytes -= next.packet.payload.length;
@@ -451,14 +454,14 @@ export class MessageRelay {
     const { packet, topicName } = item;
     const { maximumPacketSize, maximumQoS, acceptsRetained } = this.#limits;
     const { payload } = packet;
-    const qos = maximumQoS === 0 ? 0 : packet.qos;
+    const qos = maximumQoS === 0 ? 0 : item.qos;
     const dup = packet.dup && qos > 0; // [MQTT-3.3.1-2]
     const retain =
       packet.retain &&
       acceptsRetained &&
       !item.isSuperseded &&
       !this.#deps.history.poison.isSuperseded(packet.packetId);
-    const packetId = qos === 0 ? 0 : packet.packetId;
+    const packetId = qos === 0 ? 0 : packet.packetId || this.#newId(this.#inFlight);
     const outbound = { topicName, payload, qos, retain, dup, packetId, properties: this.#remoteProperties(item) };
     if (this.#remote.publish(outbound, maximumPacketSize) === 'too large') {
       this.#reject(item, TOO_LARGE);
@@ -468,7 +471,7 @@ export class MessageRelay {
     this.#count();
     if (qos > 0) this.#deps.diagnosis.onUsed('qos', topicName);
     if (retain) this.#deps.diagnosis.onUsed('retain', topicName);
-    if (retain) this.#deps.crossed?.onSent(packet, packetId);
+    if (retain) this.#deps.crossed?.onSent(packet, qos === 0 ? 0 : packet.packetId);
     item.isSentRetained = retain;
     if (packet.dup) this.#deps.stats.repeated++;
     if (qos === 0) {
@@ -476,7 +479,7 @@ export class MessageRelay {
       if (packet.qos > 0) this.#unconfirmed.add(packet.packetId);
       // A remote broker that supports only QoS 0 never acknowledges.
       if (maximumQoS === 0 && this.#onAccepted(item) > 0) this.#sendBlocked();
-    } else this.#inFlight.set(packet.packetId, item);
+    } else this.#inFlight.set(packetId, item);
     if (qos > 0) this.#bytesInFlight += payload.length;
     this.#pauseIfFull();
   }
@@ -508,7 +511,7 @@ export class MessageRelay {
     const { clock, history, stats, diagnosis } = this.#deps;
     const { packet } = item;
     diagnosis.onPuback({ retain: item.isSentRetained === true });
-    const outcome = this.#outcomeOf(packetId, reasonCode);
+    const outcome = this.#outcomeOf(packet.packetId, reasonCode);
     if (outcome === 'failed') {
       this.#close(`the remote broker failed to accept a message: ${describeReason(reasonCode)}; it will be resent`);
       return;
@@ -516,7 +519,7 @@ export class MessageRelay {
     if (item.isSentRetained) this.#deps.crossed?.onPuback(packet);
     this.#inFlight.delete(packetId);
     this.#bytesInFlight -= packet.payload.length;
-    history.errors.delete(packetId);
+    history.errors.delete(packet.packetId);
     if (ERRORS.has(reasonCode))
       history.poison.suspect(packet.topicName); // each error has cost a reconnect
     else history.poison.suspectTopics.delete(packet.topicName);
@@ -584,7 +587,7 @@ export class MessageRelay {
   /** Handles the loss of the remote connection. */
   onRemoteClosed(): void {
     const { oldest } = this;
-    if (oldest !== undefined && !this.#hasClosed && !this.#remote.hasCutUploadShort)
+    if (oldest !== undefined && oldest.qos > 0 && !this.#hasClosed && !this.#remote.hasCutUploadShort)
       this.#deps.history.poison.onDisconnect(oldest);
     this.#unconfirmed.abandon();
   }
@@ -598,6 +601,8 @@ export class MessageRelay {
     if (reasonCode < ReasonCode.unspecifiedError) return 'accepted';
     const rejection = REJECTIONS.get(reasonCode);
     if (rejection !== undefined) return { rejection };
+    // A value of the retained sync is in no queue, so nothing would bound its reconnects.
+    if (packetId === 0) return { rejection: `the remote broker failed to accept it: ${describeReason(reasonCode)}` };
     if (!ERRORS.has(reasonCode)) return 'failed'; // a quota, or a code unrelated to the message
     const { errors } = this.#deps.history;
     const count = (errors.get(packetId) ?? 0) + 1;
@@ -668,7 +673,7 @@ export class MessageRelay {
 
   /** Publishes to the local broker. `then` receives the rejection reason, or undefined on success. */
   #publishLocal(packet: PublishPacket, then: (rejection: string | undefined) => void): void {
-    const packetId = packet.qos === 0 ? 0 : this.#newId();
+    const packetId = packet.qos === 0 ? 0 : this.#newId(this.#localAcks);
     const message = { ...withoutIdentifiers(packet), dup: false, qos: packetId === 0 ? 0 : 1, packetId } as const;
     const unfit = this.#writeLocal(message);
     if (unfit !== undefined || packetId === 0) {
@@ -701,10 +706,10 @@ export class MessageRelay {
     return `it is larger than mqtt.limits.max_packet_size (${packetBytesMax})`;
   }
 
-  #newId(): number {
-    assert(this.#localAcks.size < PACKET_IDS, 'a packet id is free');
+  #newId(used: ChurnMap<number, unknown>): number {
+    assert(used.size < PACKET_IDS, 'a packet id is free');
     do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
-    while (this.#localAcks.has(this.#lastId));
+    while (used.has(this.#lastId));
     return this.#lastId;
   }
 
