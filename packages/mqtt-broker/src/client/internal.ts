@@ -12,6 +12,7 @@ export { type DialOptions, dialSocket, dialUrl, isMqttUrl } from '../api/client/
 export {
   BRIDGE_CHECK,
   bridgeChecksumOf,
+  type Content,
   type UserProperty,
   withoutBridgePath,
 } from '../protocol/bridge-loop-detection.js';

@@ -13,7 +13,7 @@ export const BRIDGE_CHECK = 'bridge-check';
 
 export type UserProperty = readonly [name: string, value: string];
 
-type Content = Pick<PublishPacket, 'topicName' | 'payload'>;
+export type Content = Pick<PublishPacket, 'topicName' | 'payload'>;
 type Marked = Content & { readonly properties?: Properties | undefined };
 
 /** Returns `<topic>.<payload>`, the checksums with which a `bridge-check` ends. */

@@ -164,6 +164,7 @@ it.each(['idle', 'kill'] as const)('a narrower login loses the queued messages t
   const { lost } = await test.broker.compareRules({ name: '10', rules: ['deny all a/#'] });
   expect(lost).toMatchObject([{ clientId: 'c', topic: 'a/#', was: 'allow' }]);
   const second = await logIn(test, { acl: ['deny all a/secret', 'allow all a/#'] }, persistent('c'));
+  await test.advance(2000); // beside peers, an earlier message may precede the login by their clocks
   await publish(await logIn(test, ALL), 'a/secret', 'b/2', 'a/2');
   expect(await received(test, second)).toEqual(['a/1', 'a/2']);
   await test.advance(2000);
