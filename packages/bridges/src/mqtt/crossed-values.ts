@@ -2,7 +2,7 @@
 // other's change, each keeps the other's value. The bridge then sends back the remote broker's value.
 //
 //   - A value that the bridge has sent is confirmed once every older remote value has arrived. MQTT has no mark for
-//     that, so it is assumed after a round trip in which no inbound message was under way.
+//     that, so it is assumed after a round trip in which no inbound message was in flight.
 //   - A remote value that arrives after the confirmation is newer on both brokers, so nothing has crossed.
 //   - Otherwise, if the local broker's value came through this bridge, it may have crossed, and is sent back.
 //   - A value that is sent back can be crossed in turn, so it is tracked like any other. The latest one wins.
@@ -30,7 +30,7 @@ interface Sent {
   /** Set while the PUBACK is awaited. */
   packetId: number | undefined;
   readonly sentMs: number;
-  /** The inbound steps at that time; undefined if an inbound message was under way. */
+  /** The inbound steps at that time; undefined if an inbound message was in flight. */
   readonly idleAt: number | undefined;
   isConfirmed: boolean;
   /** The digest of a value that was sent back, until something shows that it may not be the remote broker's last. */
