@@ -64,6 +64,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
         ['a', '1'],
         ['a', '2'],
         ['mqtt-topic', 'false'],
+        ['mqtt-retain', 'true'],
       ],
     };
     const bytes = Buffer.from([0, 0xff, 0x80, 10]);
@@ -83,7 +84,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
         ...common,
         time,
         value: bytes.toString('latin1'),
-        headers: [...properties.userProperties, ['content-type', 'text/plain'], ...last],
+        headers: [...properties.userProperties, ['content-type', 'text/plain'], ['mqtt-retain', 'false'], ...last],
       },
       { ...common, time, value: null, headers: [['mqtt-retain', 'true'], ...last] },
       { ...common, time, value: '', headers: last },

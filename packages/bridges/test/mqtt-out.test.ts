@@ -47,6 +47,23 @@ describe('an outbound message', () => {
     ]);
   });
 
+  it("keeps a publisher's stored-at, and takes the properties of a delivery hook", async () => {
+    const own = ['stored-at', '0-7'] as const;
+    const onDeliver = () => ({ properties: { userProperties: [['region', 'eu'], own] as const } });
+    await using two = await TwoBrokers.start({ edge: { hooks: { onDeliver } } });
+    const reader = await two.cloud.connect();
+    await reader.subscribe('#');
+    await two.startBridge({ out: ['x'], max_age: '1h', path: false });
+    await two.edge.broker.publish({
+      topicName: 'x',
+      payload: 'unstored',
+      qos: 0,
+      properties: { userProperties: [own] },
+    });
+    await two.idle();
+    expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([[['region', 'eu'], own]]);
+  });
+
   it('is dropped after max_age, which a clock step does not count toward', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect({ keepAlive: 0 });

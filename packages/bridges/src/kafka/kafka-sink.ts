@@ -114,7 +114,7 @@ function recordOf({ id, source, payload, retain, properties, publishedAtMs }: Si
   const { userProperties = [], contentType } = properties;
   const headers: (readonly [string, string])[] = [...userProperties];
   if (contentType !== undefined) headers.push(['content-type', contentType]);
-  if (retain) headers.push(['mqtt-retain', 'true']);
+  if (retain || userProperties.some(([name]) => name === 'mqtt-retain')) headers.push(['mqtt-retain', String(retain)]);
   headers.push(['mqtt-topic', source], ['idempotency-key', id]);
   const value = retain && payload.length === 0 ? null : payload;
   return { key: Buffer.from(source), value, headers, timeMs: publishedAtMs };

@@ -99,7 +99,8 @@ export interface BrokerHooks {
    * metrics. A drop, or a change of topic, payload, retain flag or properties, affects only this client. With this
    * hook, a message is encoded for each subscriber instead of once. `message.retain` is the publisher's flag, and
    * `delivery.retain` is the flag that the client receives. All receivers share the payload and properties, so return
-   * new ones instead of changing them in place, and do not change those afterwards. Default: none.
+   * new ones instead of changing them in place, and do not change those afterwards. The user properties that the broker
+   * adds, such as a job's id, cannot be changed. Default: none.
    */
   readonly onDeliver?: (
     message: DeliveredMessage,

@@ -5,8 +5,8 @@
 //   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
 import { bytesOf, canBeSent, WIRE_LIMITS } from '../protocol/application-message.js';
-import { keepingBridgePath } from '../protocol/bridge-loop-detection.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
+import { keepingServerProperties } from '../protocol/server-properties.js';
 import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
 import { lowerQoS } from '../sessions/delivery/effective-qos.js';
 import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
@@ -21,7 +21,7 @@ export function changedPacket(packet: PublishPacket, answer: unknown): PublishPa
   if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
   if (topicName !== packet.topicName && checkTopicName(topicName, WIRE_LIMITS) !== undefined) return undefined;
   if (properties !== packet.properties && !canBeSent(properties)) return undefined;
-  const kept = keepingBridgePath(packet, { topicName, payload, properties });
+  const kept = keepingServerProperties(packet, { topicName, payload, properties });
   return { ...packet, topicName, payload, retain, properties: kept };
 }
 
@@ -68,7 +68,7 @@ export function changedDelivery(message: DeliveredMessage, answer: unknown): Del
   if (topicName !== message.topicName && checkTopicName(topicName, WIRE_LIMITS) !== undefined) return undefined;
   const left = 'properties' in answer ? answer.properties : message.properties;
   if (left !== message.properties && !canBeSent(left)) return undefined;
-  const properties = keepingBridgePath(message, { topicName, payload, properties: left });
+  const properties = keepingServerProperties(message, { topicName, payload, properties: left });
   return properties === message.properties
     ? { topicName, payload, retain }
     : { topicName, payload, retain, properties };

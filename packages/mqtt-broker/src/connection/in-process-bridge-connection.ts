@@ -6,10 +6,11 @@ import { type Authorizer, bridgeAuthorizer, protectPresence } from '../access/au
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { StreamControl } from '../engine/contract/engine-contract.js';
-import { keepingBridgePath } from '../protocol/bridge-loop-detection.js';
+import type { UserProperty } from '../protocol/bridge-loop-detection.js';
 import { MqttError } from '../protocol/errors.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
+import { withServerProperties } from '../protocol/server-properties.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { DeliveredMessage, DeliveryChange } from '../sessions/delivery/in-process-message-types.js';
 import type { DeliveryContext } from '../sessions/delivery/session-connection-interface.js';
@@ -19,7 +20,10 @@ import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.j
 
 /** User property with the publish time, in Unix milliseconds. */
 const PUBLISHED_AT = 'published-at';
-/** User property with the log position. It distinguishes identical messages published in the same millisecond. */
+/**
+ * User property with the log position. It distinguishes identical messages published in the same millisecond. It is
+ * empty for a message that is not stored, so that a publisher's last property cannot pass for it.
+ */
 const STORED_AT = 'stored-at';
 /** User property with the deadline of a message that expires. Unlike its interval, that stays true in a buffer. */
 const EXPIRES_AT = 'expires-at';
@@ -124,17 +128,18 @@ class TimestampHooks extends BridgeHooks {
     if (answer === false) return answer;
     const { publishedAtMs = 0, expiresAtMs } = message;
     const publishedAt = String(publishedAtMs || this.#clock.wallTime());
-    const { topicName = message.topicName, payload = message.payload } = answer === true ? message : answer;
-    const { userProperties: given = [] } =
-      keepingBridgePath(message, { topicName, payload, properties: message.properties }) ?? {};
     const { at } = context;
-    const place = at === undefined ? [] : [[STORED_AT, `${at.shard}-${at.offset}`] as const];
-    const userProperties = [...given, ...place, [PUBLISHED_AT, publishedAt] as const];
+    const added: UserProperty[] = [
+      [STORED_AT, at === undefined ? '' : `${at.shard}-${at.offset}`],
+      [PUBLISHED_AT, publishedAt],
+    ];
     if (expiresAtMs !== undefined) {
       const nowMs = this.#clock.wallTime();
       const leftMs = expiresAtMs - expiryNow(this.#clock, { publishedAtMs: publishedAtMs || nowMs, expiresAtMs });
-      userProperties.push([EXPIRES_AT, String(Math.ceil(nowMs + Math.max(0, leftMs)))]);
+      added.push([EXPIRES_AT, String(Math.ceil(nowMs + Math.max(0, leftMs)))]);
     }
-    return { ...(answer === true ? {} : answer), properties: { ...message.properties, userProperties } };
+    const change: DeliveryChange = answer === true ? {} : answer;
+    const properties = 'properties' in change ? change.properties : message.properties;
+    return { ...change, properties: withServerProperties(properties, added) };
   }
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Properties, PublishPacket } from './packets.js';
@@ -14,7 +15,7 @@ export const BRIDGE_CHECK = 'bridge-check';
 export type UserProperty = readonly [name: string, value: string];
 
 export type Content = Pick<PublishPacket, 'topicName' | 'payload'>;
-type Marked = Content & { readonly properties?: Properties | undefined };
+export type Marked = Content & { readonly properties?: Properties | undefined };
 
 /** Returns `<topic>.<payload>`, the checksums with which a `bridge-check` ends. */
 export const bridgeChecksumOf = ({ topicName, payload }: Content): string =>
@@ -36,9 +37,20 @@ export function keepingBridgePath(before: Content, after: Marked): Properties | 
   return { ...properties, userProperties: given.map((one) => (one === check ? renewed : one)) };
 }
 
+/** Returns the properties that a hook has left, with the path that the message had before. */
+export function restoringBridgePath(before: Marked, { properties }: Marked): Properties | undefined {
+  if (properties === before.properties) return properties;
+  const path = before.properties?.userProperties?.filter(isOfPath) ?? [];
+  const left = properties?.userProperties ?? [];
+  if (path.length === 0 || isDeepStrictEqual(left.filter(isOfPath), path)) return properties;
+  return { ...properties, userProperties: [...withoutBridgePath(left), ...path] };
+}
+
+const isOfPath = ([name]: UserProperty): boolean => name === BRIDGE_PATH || name === BRIDGE_CHECK;
+
 /** A message that is derived from another has passed no bridge yet. */
 export const withoutBridgePath = (userProperties: readonly UserProperty[]): UserProperty[] =>
-  userProperties.filter(([name]) => name !== BRIDGE_PATH && name !== BRIDGE_CHECK);
+  userProperties.filter((one) => !isOfPath(one));
 
 /** Returns the cluster id in a CONNECT or CONNACK, if there is one. */
 export const clusterNamedIn = (properties: Properties | undefined): string | undefined =>

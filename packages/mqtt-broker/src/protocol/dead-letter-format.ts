@@ -4,7 +4,8 @@
 //   subscription  groups only: `$share/<group>/<filter>`; empty if the message was truncated
 //   publisher     groups only: the publisher's client id
 //   attempts      groups only: the number of failed deliveries
-//   accepted-at   when the local broker accepted the message, in Unix milliseconds; omitted if unknown
+//   accepted-at   when the local broker accepted the message, in Unix milliseconds. If unknown, it is omitted, or
+//                 empty if the publisher's last property has this name
 //   reason        why the message was rejected
 //   job-id        declared queues only. It follows `reason`, because release 0.5 finds the others by their distance
 //                 from that. As the last property, it marks the copy of a dead letter that its queue keeps
@@ -30,8 +31,10 @@ export const deadLetterPrefix = (consumer: string): string => `$refused/${consum
 
 /** @internal `acceptedAtMs` is NaN if unknown. */
 export function withRejection(properties: UserProperties, reason: string, acceptedAtMs: number): UserProperties {
-  const time = Number.isNaN(acceptedAtMs) ? [] : [[ACCEPTED_AT, String(acceptedAtMs)] as const];
-  return [...withoutBridgePath(properties), ...time, [REASON, reason]];
+  const given = withoutBridgePath(properties);
+  if (!Number.isNaN(acceptedAtMs)) given.push([ACCEPTED_AT, String(acceptedAtMs)]);
+  else if (given.at(-1)?.[0] === ACCEPTED_AT) given.push([ACCEPTED_AT, '']);
+  return [...given, [REASON, reason]];
 }
 
 /** @internal The inverse of withRejection(). `after` are the properties that were appended on delivery. */
@@ -43,13 +46,20 @@ export function splitRejection(all: UserProperties): {
 } {
   const reasonAt = all.findLastIndex(([name]) => name === REASON);
   const [name, time = ''] = all[reasonAt - 1] ?? [];
-  const hasTime = name === ACCEPTED_AT && /^\d{1,15}$/.test(time);
+  const hasTime = name === ACCEPTED_AT && /^\d{0,15}$/.test(time);
   return {
     before: all.slice(0, reasonAt - Number(hasTime)),
-    acceptedAt: hasTime ? time : undefined,
+    acceptedAt: hasTime && time !== '' ? time : undefined,
     reason: all[reasonAt]?.[1],
     after: all.slice(reasonAt + 1),
   };
+}
+
+/** Returns how many of a message's last user properties are the server's, or 0 if it is no dead letter. */
+export function rejectionPropertyCount(topic: string, all: UserProperties): number {
+  const rejection = topic.startsWith('$refused/') ? splitRejection(all) : undefined;
+  if (rejection?.reason === undefined) return 0;
+  return Math.min(all.length, all.length - rejection.before.length + (isGroupDeadLetter(topic) ? 3 : 0));
 }
 
 /** Returns whether a topic or filter lies within the dead letters of share groups. */

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { AedesPublishPacket } from 'aedes';
+import type { UserProperty } from '../../protocol/bridge-loop-detection.js';
 import type { MessageProperties, Properties, UserProperties } from '../../protocol/packets.js';
 import { defineLazy, isUnread } from './lazy-field.js';
 
@@ -35,11 +36,17 @@ export function addProperties(packet: object, properties: Properties | undefined
   if (hasAedesProperties(properties)) defineLazy(packet, 'properties', properties, toAedesProperties);
 }
 
-/** Converts the properties that are forwarded with a message. The message expiry is passed separately. */
-export function fromAedesProperties(given: AedesProperties | undefined): MessageProperties | undefined {
+/**
+ * Converts the properties that are forwarded with a message. The message expiry is passed separately. `before` are
+ * those that the handler was given.
+ */
+export function fromAedesProperties(
+  given: AedesProperties | undefined,
+  before?: Properties,
+): MessageProperties | undefined {
   if (given == null) return undefined;
   const { payloadFormatIndicator, contentType, responseTopic, correlationData } = given;
-  const userProperties = inOrder(given.userProperties ?? {});
+  const userProperties = inOrder(given.userProperties ?? {}, before?.userProperties);
   return {
     ...(payloadFormatIndicator != null && { payloadFormatIndicator: payloadFormatIndicator ? 1 : 0 }),
     ...(contentType != null && { contentType }),
@@ -65,9 +72,9 @@ export function hasSameProperties(before: Properties | undefined, given: { prope
 }
 
 /** Converts the properties of a PUBLISH or a will, including the message expiry. */
-export function publishedProperties(given: AedesProperties | undefined): Properties | undefined {
+export function publishedProperties(given: AedesProperties | undefined, before?: Properties): Properties | undefined {
   const { messageExpiryInterval } = given ?? {};
-  const properties = fromAedesProperties(given);
+  const properties = fromAedesProperties(given, before);
   return messageExpiryInterval == null ? properties : { ...properties, messageExpiryInterval };
 }
 
@@ -83,8 +90,19 @@ export function byName(properties: UserProperties): AedesPropertyNames {
   return { ...names };
 }
 
-export function inOrder(names: AedesPropertyNames): UserProperties {
-  return Object.entries(names).flatMap(([name, values]) =>
-    [values ?? []].flat().map((value) => [name, value] as const),
-  );
+/**
+ * The inverse of byName(), which loses the order between names. Properties that were in `before` keep their order
+ * [MQTT-3.3.2-18], a changed value keeps its place, and new properties come last.
+ */
+export function inOrder(names: AedesPropertyNames, before: UserProperties = []): UserProperties {
+  const left = new Map(Object.entries(names).map(([name, values]) => [name, [values ?? []].flat()]));
+  const ordered: UserProperty[] = [];
+  for (const [name, former] of before) {
+    const values = left.get(name) ?? [];
+    const found = values.indexOf(former);
+    const isChanged = found < 0 && !before.some(([other, value]) => other === name && value === values[0]);
+    for (const value of values.splice(0, isChanged ? 1 : found + 1)) ordered.push([name, value]);
+  }
+  for (const [name, values] of left) for (const value of values) ordered.push([name, value]);
+  return ordered;
 }

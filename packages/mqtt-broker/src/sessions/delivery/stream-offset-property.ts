@@ -1,4 +1,5 @@
 import { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { withServerProperties } from '../../protocol/server-properties.js';
 
 /**
  * The MQTT 5 user property that carries a message's stream offset n. `$replay/offset-<n + 1>/…` resumes after that
@@ -9,9 +10,8 @@ const STREAM_OFFSET = 'stream-offset';
 /** Returns a copy of the message that carries its stream offset, for a replay. */
 export function withStreamOffset(message: OutgoingMessage, offset: number, nowMs: number): OutgoingMessage {
   message.own();
-  const userProperties = [...(message.properties?.userProperties ?? []), [STREAM_OFFSET, String(offset)] as const];
   const { topicName, payload, qos, retain, publisherId, publishedAtMs, expiresAtMs } = message;
-  const properties = { ...message.properties, userProperties };
+  const properties = withServerProperties(message.properties, [[STREAM_OFFSET, String(offset)]]);
   const fields = { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, expiresAtMs };
   return new OutgoingMessage(fields, nowMs, 'own');
 }

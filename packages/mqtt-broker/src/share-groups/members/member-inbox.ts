@@ -13,6 +13,7 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { isRefusedMessage } from '../../access/reserved-topics.js';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { withServerProperties } from '../../protocol/server-properties.js';
 import { JOB_PROPERTIES, WORKER_CODES } from '../../protocol/worker-protocol.js';
 import {
   type AssignmentOwner,
@@ -247,10 +248,7 @@ export class MemberInbox {
     const values = [jobId, 1 + failures, timeoutMs];
     const added = JOB_PROPERTIES.slice(0, isWorker ? 3 : 2).map((name, i) => [name, String(values[i])] as const);
     message.own(); // the group keeps the original
-    const { properties } = message;
-    return message.changed({
-      properties: { ...properties, userProperties: [...(properties?.userProperties ?? []), ...added] },
-    });
+    return message.changed({ properties: withServerProperties(message.properties, added) });
   }
 
   /** A remote worker's rejection is that of a handler. */
