@@ -19,6 +19,7 @@
 //   - The clock is read at most three times per round trip. After the first few samples it is not read while little
 //     data is in flight.
 
+import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
@@ -82,7 +83,8 @@ interface Sample {
   half?: { readonly atMs: number; readonly restBytes: number };
 }
 
-const NO_POSITIONS = new Float64Array(0);
+/** The number of values that a packet id can take. */
+const PACKET_IDS = 0x1_0000;
 
 export class InflightByteLimiter {
   readonly #options: SendPaceOptions;
@@ -93,8 +95,8 @@ export class InflightByteLimiter {
   /** Positions in the stream of paced bytes. An ack proves that all earlier bytes have arrived. */
   #sent = 0;
   #acknowledged = 0;
-  /** The end position of each PUBLISH, by packet id. */
-  #ends = NO_POSITIONS;
+  /** The packets between these positions, in order. Each is one number, to save memory: bytes * PACKET_IDS + id. */
+  readonly #packets = new BoundedQueue<number>(PACKET_IDS);
   #firstBytes = 0;
   #sample: Sample | undefined;
   /** Consecutive samples above the target. */
@@ -149,17 +151,18 @@ export class InflightByteLimiter {
   sent(packetId: number, bytes: number): void {
     if (this.#sent === 0) this.#firstBytes = bytes;
     this.#sent += bytes;
-    if (packetId >= this.#ends.length) this.#growEnds(packetId);
-    this.#ends[packetId] = this.#sent;
+    if (this.#packets.isFull) this.#advance(1); // ids have been reused, so handshakes have ended without these acks
+    this.#packets.push(bytes * PACKET_IDS + packetId);
     if (this.#sample !== undefined) return;
     if (this.#earlySamples > 0 || this.#sent - this.#acknowledged > this.#initialBytes) this.#startSample();
   }
 
   /** Handles PUBACK or PUBREC. */
   acknowledged(packetId: number): void {
-    const end = this.#ends[packetId] ?? 0;
-    if (end <= this.#acknowledged) return;
-    this.#acknowledged = end;
+    const count = this.#packetsUpTo(packetId);
+    if (count === 0) return;
+    this.#advance(count);
+    const end = this.#acknowledged;
     const sample = this.#sample;
     if (sample === undefined) return;
     const restBytes = sample.end - end;
@@ -193,10 +196,15 @@ export class InflightByteLimiter {
     return !this.#options.isKnownSlow && (this.#acknowledged === 0 || this.#pattern === 'withheld');
   }
 
-  #growEnds(packetId: number): void {
-    const ends = new Float64Array(Math.min(0x1_0000, Math.max(8, 2 * packetId)));
-    ends.set(this.#ends);
-    this.#ends = ends;
+  /** Returns the number of packets up to and including this one, which is usually the first. 0 if it is not listed. */
+  #packetsUpTo(packetId: number): number {
+    const packets = this.#packets;
+    for (let i = 0; i < packets.length; i++) if (((packets.at(i) ?? 0) & (PACKET_IDS - 1)) === packetId) return i + 1;
+    return 0;
+  }
+
+  #advance(count: number): void {
+    for (let i = 0; i < count; i++) this.#acknowledged += Math.floor((this.#packets.shift() ?? 0) / PACKET_IDS);
   }
 
   #startSample(): void {
