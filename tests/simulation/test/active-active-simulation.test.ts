@@ -22,6 +22,10 @@ describe('active-active brokers under chaos', () => {
     expect(violationsOf(await simulate({ from: 70, seeds: 4, seconds: 15 }))).toEqual([]);
   });
 
+  it('keep them with memory for only a few messages in flight', async () => {
+    expect(violationsOf(await simulate({ from: 150, seeds: 4, seconds: 15 }))).toEqual([]);
+  });
+
   it('keep them while applications call them from listeners and delivery hooks', async () => {
     expect(violationsOf(await simulate({ from: 200_001, seeds: 3, seconds: 15 }))).toEqual([]);
   });

@@ -17,6 +17,10 @@ describe('a single broker that restarts, under chaos', () => {
       expect(reports.filter(({ faults }) => (faults[restart] ?? 0) > 0).length).toBeGreaterThan(SEEDS / 2);
   });
 
+  it('keeps them with memory for only a few messages in flight', async () => {
+    expect(violationsOf(await simulate({ from: 150, seeds: 6, seconds: 15 }))).toEqual([]);
+  });
+
   it('keeps them while an application calls it from a listener and a delivery hook', async () => {
     expect(violationsOf(await simulate({ from: 200_001, seeds: 6, seconds: 15 }))).toEqual([]);
   });

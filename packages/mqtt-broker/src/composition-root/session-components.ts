@@ -1,5 +1,6 @@
 // The components that hold sessions and their subscriptions, and recover them.
 
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import { ClientIdTakeover } from '../engine/session-lifecycle/client-id-takeover.js';
 import { PendingWrites } from '../engine/session-lifecycle/migration/pending-writes.js';
@@ -20,6 +21,7 @@ import { SubscriptionRecheck } from '../engine/subscribe/subscription-recheck.js
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { WillPublisher } from '../publishing/will/will-publisher.js';
 import { DELAYED_SHARD } from '../sessions/delivery/delivery-interfaces.js';
+import { createInflightMemory } from '../sessions/delivery/inflight-allowance.js';
 import { Qos2SessionLog } from '../sessions/state/qos2-session-log.js';
 import type { Session } from '../sessions/state/session.js';
 import { StaleRecordCleanup } from '../sessions/state/stale-record-cleanup.js';
@@ -237,12 +239,23 @@ export function createSessionComponents(
     recordCleanup,
     pendingWrites,
   });
+  // The memory of all messages in flight.
+  const inflightLog = new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
+  const inflightMemory = createInflightMemory(options, {
+    clock,
+    onWaiting: (clientId) =>
+      inflightLog.log(
+        { clientId, bytesMax: options.inflightNodeBytesMax },
+        'a client gets fewer messages at once, because unacknowledged messages fill their part of the memory: delete sessions that will not return, or give the node more memory',
+      ),
+  });
   // Creates each Session, with its delivery and SessionRecordWriter.
   const factory = new SessionFactory({
     options,
     clock,
     stats,
     queueBudget,
+    inflightMemory,
     store: sessionStore,
     reader,
     sessionLog,

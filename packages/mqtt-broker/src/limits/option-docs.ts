@@ -168,6 +168,11 @@ export interface OptionDocs {
    */
   inflightMax: unknown;
   /**
+   * Memory for the unacknowledged messages of all clients on this node. Further messages wait in storage. Unless it
+   * is set, it is at most a sixteenth of the memory. Default: 536,870,912.
+   */
+  inflightNodeBytesMax: unknown;
+  /**
    * Maximum QoS 2 packet ids that a client may hold between PUBLISH and PUBREL. Sent in CONNACK as Receive Maximum.
    * Default: 1,024. Range: 1 to 65,535.
    */
@@ -181,15 +186,15 @@ export interface OptionDocs {
   queuedMessagesMax: unknown;
   /**
    * Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the
-   * limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Unless
-   * it is set, it is lower with less than 1,152 MiB of memory. Default: 268,435,456. Setting:
+   * limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which are
+   * counted. Unless it is set, it is lower with less than 1,152 MiB of memory. Default: 268,435,456. Setting:
    * `mqtt.limits.max_node_queued_size`.
    */
   queuedNodeBytesMax: unknown;
   /**
    * Bytes of messages queued in memory for one client without a persistent session, including topics and
-   * properties. One message of any size is always accepted. Unless it is set, a queue may grow as large as a QoS 0
-   * burst. Default: 1,048,576. Setting: `mqtt.limits.max_queued_size`.
+   * properties. One message of any size is always accepted. Unless it is set, a queue may grow to 1,000 messages of
+   * any size, or as large as a QoS 0 burst. Default: 1,048,576. Setting: `mqtt.limits.max_queued_size`.
    */
   queuedBytesMax: unknown;
   /**

@@ -401,6 +401,15 @@ export const SESSION_OPTIONS = {
     low: 1,
     high: 65_535,
   },
+  /** Default 512 MiB, which is more than a million messages. */
+  inflightNodeBytesMax: {
+    description:
+      'Memory for the unacknowledged messages of all clients on this node. Further messages wait in storage. ' +
+      'Unless it is set, it is at most a sixteenth of the memory.',
+    standard: 512 * MiB,
+    low: 0,
+    high: ANY,
+  },
   /** Default 1,024. A client that exceeds it is disconnected with 0x93. [MQTT-3.3.4-9] */
   receiveMaximum: {
     description:
@@ -425,8 +434,8 @@ export const SESSION_OPTIONS = {
   queuedNodeBytesMax: {
     description:
       'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the ' +
-      'limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. ' +
-      'Unless it is set, it is lower with less than 1,152 MiB of memory.',
+      'limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which ' +
+      'are counted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     setting: 'mqtt.limits.max_node_queued_bytes',
     standard: 256 * MiB,
     low: 0,
@@ -440,7 +449,7 @@ export const SESSION_OPTIONS = {
     description:
       'Bytes of messages queued in memory for one client without a persistent session, including topics and ' +
       'properties. One message of any size is always accepted. ' +
-      'Unless it is set, a queue may grow as large as a QoS 0 burst.',
+      'Unless it is set, a queue may grow to 1,000 messages of any size, or as large as a QoS 0 burst.',
     setting: 'mqtt.limits.max_queued_bytes',
     standard: MiB,
     low: 0,

@@ -4,6 +4,8 @@ import type { ReservationLimits } from './reservation-queue.js';
 
 const UPLOAD_RESERVE_SHARE = 1 / 2;
 const DOWNLOAD_RESERVE_SHARE = 3 / 8;
+/** The part of the whole memory for messages in flight, which are in the heap. */
+const INFLIGHT_SHARE = 1 / 16;
 
 /** Which limits of a subscriber's queue the user has set. The others give way to the allowance of a QoS 0 burst. */
 export interface QueueBurstPolicy {
@@ -16,7 +18,7 @@ export interface PayloadLimits {
   readonly inbound: ReservationLimits & { readonly reserveBytes: number };
   /** Additional memory for fast downloads. */
   readonly downloadReserveBytes: number;
-  readonly engine: { readonly appendingBytesMax: number; readonly queuedNodeBytesMax: number };
+  readonly engine: Readonly<Record<'appendingBytesMax' | 'queuedNodeBytesMax' | 'inflightNodeBytesMax', number>>;
   readonly queueBursts: QueueBurstPolicy;
 }
 
@@ -28,7 +30,7 @@ interface GivenOptions {
 /** Lowers the default limits to the payload budget. A limit that the user has set is kept. */
 export function payloadLimitsOf({ limits, engine }: GivenOptions, memoryLimitBytes: number): PayloadLimits {
   const { inboundBytes, appendBytes, outboundBytes } = payloadBudgetOf(memoryLimitBytes);
-  const { appendingBytesMax, queuedNodeBytesMax } = SESSION_OPTIONS;
+  const { appendingBytesMax, queuedNodeBytesMax, inflightNodeBytesMax } = SESSION_OPTIONS;
   const { packetNodeBytesMax, burstBytesMax } = CONNECTION_OPTIONS;
   const largeBytesMax = limits?.packetNodeBytesMax ?? Math.min(packetNodeBytesMax.standard, inboundBytes);
   const outgoingBytesMax = engine?.queuedNodeBytesMax ?? Math.min(queuedNodeBytesMax.standard, outboundBytes);
@@ -42,6 +44,9 @@ export function payloadLimitsOf({ limits, engine }: GivenOptions, memoryLimitByt
     engine: {
       appendingBytesMax: engine?.appendingBytesMax ?? Math.min(appendingBytesMax.standard, appendBytes),
       queuedNodeBytesMax: outgoingBytesMax,
+      inflightNodeBytesMax:
+        engine?.inflightNodeBytesMax ??
+        Math.min(inflightNodeBytesMax.standard, Math.floor(memoryLimitBytes * INFLIGHT_SHARE)),
     },
     queueBursts: {
       burstBytes: limits?.burstBytesMax ?? burstBytesMax.standard,

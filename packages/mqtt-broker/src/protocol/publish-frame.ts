@@ -96,6 +96,12 @@ export class PublishFrame implements FrameLocation {
     return this.payload;
   }
 
+  /** Returns an equal frame that shares its head's buffer with no other frame. */
+  tightCopy(): PublishFrame {
+    const place = { source: tightCopy(this.head), start: 0, headBytes: this.headBytes };
+    return new PublishFrame(place, this.payload, this.packetIdAt, this.qos);
+  }
+
   /** The total packet length, for comparison with the receiver's Maximum Packet Size. */
   get bytes(): number {
     return this.payload === undefined ? this.headBytes : this.headBytes + this.payload.length;

@@ -247,8 +247,11 @@ class World {
   #onKill: (() => void)[] = [];
   /** Every second history uses the default, which is one shard for all topics. */
   readonly messageShards: number | undefined;
+  /** In every third history, the node's limit on messages in flight is nearly always reached. */
+  readonly #limits: { readonly inflightNodeBytesMax?: number };
 
   constructor(seed: number) {
+    this.#limits = seed % 3 === 0 ? { inflightNodeBytesMax: (seed % 5) * 1000 } : {};
     this.messageShards = seed % 2 === 0 ? 3 : undefined;
     this.prng = createPrng(seed);
     this.disk = new MemoryShardStorage({ clock: this.clock });
@@ -259,7 +262,7 @@ class World {
     this.#storage = new KillableStorage(this.disk);
     this.#metaClient = new KillableMeta(this.meta);
     const spread = this.messageShards === undefined ? {} : { messageShards: this.messageShards };
-    this.engine = await createTestEngine(resolveEngineOptions({ ...OPTIONS, ...spread }), {
+    this.engine = await createTestEngine(resolveEngineOptions({ ...OPTIONS, ...spread, ...this.#limits }), {
       storage: this.#storage,
       meta: this.#metaClient,
       clock: this.clock,

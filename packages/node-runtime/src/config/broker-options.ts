@@ -165,14 +165,14 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
+        'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which are counted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     },
     max_queued_bytes: {
       standard: 1048576,
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Bytes of messages queued in memory for one client without a persistent session, including topics and properties. One message of any size is always accepted. Unless it is set, a queue may grow as large as a QoS 0 burst.',
+        'Bytes of messages queued in memory for one client without a persistent session, including topics and properties. One message of any size is always accepted. Unless it is set, a queue may grow to 1,000 messages of any size, or as large as a QoS 0 burst.',
     },
     max_sessions: {
       standard: 1000000,

@@ -86,6 +86,8 @@ const hasShards = (seed: number): boolean => (seed % 500 >= 350 && seed % 500 < 
 const PAGE_SEEDS = { from: 70, to: 130 };
 /** In these of each 200 seeds, session writes wait to share a transaction, as on a server. */
 const GATHERING_SEEDS = { from: 72, to: 130 };
+/** In these of each 200 seeds, a broker has memory for at most a few messages in flight. */
+const TINY_INFLIGHT_SEEDS = { from: 150, to: 190 };
 
 const isInRange = (seed: number, { from, to }: typeof PAGE_SEEDS): boolean => seed % 200 >= from && seed % 200 < to;
 /** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
@@ -134,6 +136,7 @@ class BrokerSimulation {
     const seed = hasApplication ? options.seed % 1000 : options.seed;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
     const batchSessionWrites = isInRange(seed, GATHERING_SEEDS);
+    const engine = isInRange(seed, TINY_INFLIGHT_SEEDS) ? { inflightNodeBytesMax: (seed % 5) * 2000 } : {};
     const claims = new ClaimOracle((what) => this.#violate(what));
     const program: BrokerProgram = (life) => {
       const started: RunningBroker[] = [];
@@ -150,7 +153,7 @@ class BrokerSimulation {
       };
       return PROGRAMS[serving]({
         ...life,
-        overrides: { options: {}, deps: application ? { hooks: application.hooks } : {}, onStarted },
+        overrides: { options: { engine }, deps: application ? { hooks: application.hooks } : {}, onStarted },
         storage: this.#storage.reclaims ? withLowSpace(life.storage) : life.storage,
         checkpoints,
         batchSessionWrites,

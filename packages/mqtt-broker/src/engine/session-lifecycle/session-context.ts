@@ -14,6 +14,7 @@ import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscr
 import type { DeadLetterWriter, GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../../sessions/delivery/durable-inflight.js';
+import type { InflightMemory } from '../../sessions/delivery/inflight-allowance.js';
 import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
 import type {
   PersistentSessionDelivery,
@@ -44,6 +45,7 @@ export interface SessionFactoryDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
   readonly queueBudget: QueueMemoryBudget;
+  readonly inflightMemory: InflightMemory;
   readonly store: SessionStore;
   readonly reader: CachedPageReader;
   readonly sessionLog: Qos2SessionLog;
@@ -91,6 +93,10 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     const { options } = this.#broker;
     if (!clientKind(this.clientId).limitsOwnInflight) return options;
     return { inflightMax: 65_535, queuedBytesMax: Math.max(options.queuedBytesMax, 16 * 1024 * 1024) };
+  }
+
+  get inflightMemory(): InflightMemory | undefined {
+    return clientKind(this.clientId).limitsOwnInflight ? undefined : this.#broker.inflightMemory;
   }
 
   get stats(): PersistentSessionDeliveryDeps['stats'] {

@@ -42,6 +42,12 @@ describe('OutboundMemoryPool', () => {
     expect(memory.share).toBeGreaterThan(MIB / 4);
   });
 
+  it('leaves room for bursts beside a queue that takes half of the limit', () => {
+    const { memory } = start(256 * MIB);
+    memory.queuedBytes = 128 * MIB;
+    expect(memory.deferredShare(MIB / 4)).toBeGreaterThan(7 * MIB);
+  });
+
   it('counts a buffer that is queued for many clients once', () => {
     const { memory, client } = start(64 * MIB);
     const large = Buffer.alloc(MIB);

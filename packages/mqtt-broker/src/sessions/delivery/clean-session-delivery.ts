@@ -21,6 +21,7 @@ import {
   type SubscriptionGrant,
 } from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
+import { InflightAllowance, type InflightMemory, isLate, keptBytesOf } from './inflight-allowance.js';
 import { checkExpiry } from './message-expiry.js';
 import { PacketIdState, PacketIdTable } from './packet-id-table.js';
 import { type Handshakes, outcomeOf, type Sending, sendPublish } from './send-publish.js';
@@ -30,6 +31,7 @@ import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js
 export interface CleanSessionDeliveryDeps<Session> extends SubscriberQueueDeps {
   readonly options: SubscriberQueueDeps['options'] & { readonly inflightMax: number };
   readonly clock: Clock;
+  readonly inflightMemory: InflightMemory;
   /** Called when the session has capacity again, so that retained messages and share groups can resume. */
   readonly onCapacity: (session: Session) => void;
 }
@@ -54,6 +56,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   #assignments: Map<number, Assignment> | undefined;
   /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
   #assignedBytes = 0;
+  /** Only assigned messages count toward the node's limit. Created on first use, unless the connection is late. */
+  #allowance: InflightAllowance | undefined;
   /** The number of messages that have ever been queued. */
   #queued = 0;
   cleared = 0;
@@ -72,7 +76,12 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
 
   get assignmentCapacity(): number {
     if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
-    return this.#assignedBytes > this.#deps.options.queuedBytesMax ? 0 : this.capacity;
+    const capacity = this.#assignedBytes > this.#deps.options.queuedBytesMax ? 0 : this.capacity;
+    return capacity > 0 && this.#allowance?.admits() === false ? 0 : capacity;
+  }
+
+  get queue(): string {
+    return this.#session.clientId;
   }
 
   get inflight(): number {
@@ -110,6 +119,12 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     assert(this.#window.ids.inUse === 0, 'a transient session must start with nothing in flight');
     this.#link = link;
     this.#window.open(link.port.receiveMaximum);
+    if (isLate(this.#deps.inflightMemory)) this.#openAllowance().onLateConnection();
+  }
+
+  #openAllowance(): InflightAllowance {
+    this.#allowance ??= new InflightAllowance(this.#deps.inflightMemory, this);
+    return this.#allowance;
   }
 
   leave(): void {
@@ -120,14 +135,16 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
 
   detach(): void {
     this.#link = undefined;
+    this.#allowance?.onDisconnected();
   }
 
   end(): void {
-    this.#link = undefined;
+    this.detach();
     this.leave();
     const assignments = this.#assignments;
     this.#assignments = undefined;
     for (const [packetId, assignment] of assignments ?? []) {
+      this.#allowance?.count(keptBytesOf(assignment.message), -1);
       const isReceived = this.#window.ids.stateOf(packetId) === PacketIdState.released;
       // A message that may have been received at QoS 2 must not be reassigned. [MQTT-4.8.2-5]
       if (lowerQoS(assignment.message.qos, assignment.terms.qos) === 2)
@@ -173,8 +190,9 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   /** Returns false if the message exceeds a limit. */
   #sendNow({ port }: DeliveryLink, sending: Waiting): boolean {
     const { message } = sending;
-    const { stats } = this.#deps;
-    if (port.writeBuffer.acceptsVolatile(message)) return sendPublish(port, sending, stats, this) !== 'tooLarge';
+    const { stats, queueBudget } = this.#deps;
+    do if (port.writeBuffer.acceptsVolatile(message)) return sendPublish(port, sending, stats, this) !== 'tooLarge';
+    while (queueBudget.dropForLarge(message, this.#queue?.memoryBytes ?? 0));
     const { clientId } = this.#session;
     const topic = message.topicName;
     stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
@@ -191,7 +209,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     const { message, terms, at } = assignment;
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment must have QoS 1 or 2');
-    message.own(); // may be reassigned later
+    message.ownTightly(); // may be reassigned later
     return outcomeOf(assignment, sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this));
   }
 
@@ -201,6 +219,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
       this.#assignments ??= new Map();
       this.#assignments.set(packetId, assignment);
       this.#assignedBytes += message.heldBytes;
+      this.#openAllowance().count(keptBytesOf(assignment.message), 1);
     }
     return packetId;
   }
@@ -264,6 +283,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
         this.#assignments.delete(packetId);
         this.#assignedBytes -= assignment.message.heldBytes;
         assert(this.#assignedBytes >= 0, 'assigned bytes must not be negative');
+        this.#allowance?.onAck();
+        this.#allowance?.count(keptBytesOf(assignment.message), -1);
         assignment.owner.settled(assignment.at, rejectionOf(reason, text));
       }
     }

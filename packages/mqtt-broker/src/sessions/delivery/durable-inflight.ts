@@ -37,6 +37,7 @@ import {
   openAssignmentOf,
   ownerOf,
 } from './inflight.js';
+import { entryBytesOf, type InflightAllowance } from './inflight-allowance.js';
 import { PacketIdAllocator } from './packet-id-allocator.js';
 import { PacketIdState, type PacketIds } from './packet-id-table.js';
 import { fromLoggedPosition, type LoggedPosition, NO_POSITION, toLoggedPosition } from './qos2-log-position-codec.js';
@@ -79,6 +80,7 @@ export interface ReplayInflight extends Pick<ReplayProgress, 'position'> {
 
 export interface DurableInflightDeps {
   readonly inflightMax: number;
+  readonly allowance?: Pick<InflightAllowance, 'count'> | undefined;
   /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
   readonly logStep: (
     step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
@@ -153,9 +155,12 @@ export class DurableInflight implements PacketIds {
       ...unknown,
       stage,
       hasLogWriteFailed: false,
+      bytes: entryBytesOf(),
       isRestored: true,
     } as Inflight;
+    const replaced = this.#entries.get(packetId);
     this.#entries.set(packetId, entry);
+    if (replaced === undefined) this.#deps.allowance?.count(entry.bytes, 1);
     if (entry.kind === 'subscription') this.#restored.add(entry.at);
     return entry;
   }
@@ -292,6 +297,7 @@ export class DurableInflight implements PacketIds {
     const before = this.#entries.size;
     this.#entries.set(entry.packetId, entry);
     assert(this.#entries.size > before, 'an in-flight packet id must be unique');
+    this.#deps.allowance?.count(entry.bytes, 1);
     this.assignedBytes += leasedBytesOf(entry);
   }
 
@@ -409,6 +415,7 @@ export class DurableInflight implements PacketIds {
     if (entry === undefined) return undefined;
     this.#entries.delete(packetId);
     this.#ids.release(packetId);
+    this.#deps.allowance?.count(entry.bytes, -1);
     this.assignedBytes -= leasedBytesOf(entry);
     assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
     assert(this.#entries.size > 0 || this.assignedBytes === 0, 'assigned messages must be in flight');
@@ -428,7 +435,7 @@ export class DurableInflight implements PacketIds {
       const { packetId, qos } = entry;
       this.remove(packetId);
       if (qos === 1) continue;
-      this.#entries.set(packetId, {
+      this.add({
         ...entry,
         kind: 'direct',
         at: undefined,
@@ -439,6 +446,7 @@ export class DurableInflight implements PacketIds {
   }
 
   clear(): void {
+    for (const { bytes } of this.#entries.values()) this.#deps.allowance?.count(bytes, -1);
     this.#entries.clear();
     this.assignedBytes = 0;
   }

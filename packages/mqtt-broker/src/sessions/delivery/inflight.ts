@@ -38,6 +38,8 @@ interface Handshake {
   readonly mayBeDuplicate: boolean;
   /** Whether the session log write for the current stage failed. */
   hasLogWriteFailed: boolean;
+  /** What it counts toward the node's limit. */
+  readonly bytes: number;
 }
 
 /** The state of a group's QoS 2 message that the session has taken over, and that may still need a dead letter. */

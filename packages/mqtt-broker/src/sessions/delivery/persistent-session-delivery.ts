@@ -9,7 +9,8 @@
 //   - `#unreadOffsets` lists what is still to be read from the log. `at` is a message's shard and offset.
 //   - `#inflight` has one `entry` for each open QoS 1 or 2 handshake (inflight.ts), and `#window` counts the send quota
 //     (MQTT5 §4.9). Together they are the SendState, which is created on first use.
-//   - *Capacity* is the part of the send quota that new messages may use: none while resends are pending.
+//   - *Capacity* is the part of the send quota that new messages may use: none while resends are pending, or while
+//     the node's limit allows the session no more (inflight-allowance.ts). Resends ignore that limit.
 //   - An *assignment* is a message from a share group or a replay, whose `owner` is told the outcome.
 //   - `terms`, a SubscriptionGrant, are the granted QoS and the subscription options with which a message is sent.
 //
@@ -69,6 +70,7 @@ import {
   openAssignmentOf,
   ownerOf,
 } from './inflight.js';
+import { entryBytesOf, InflightAllowance, type InflightMemory, isLate, keptBytesOf } from './inflight-allowance.js';
 import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { nextRangeStart, rangeSizeFor } from './packet-id-allocator.js';
@@ -94,6 +96,8 @@ export interface PersistentSessionDeliveryDeps {
   readonly consumer: string;
   readonly generation: () => number | undefined;
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
+  /** Undefined if the client limits its messages in flight itself. */
+  readonly inflightMemory: InflightMemory | undefined;
   readonly stats: DeliveryStats;
   readonly clock: Clock;
   readonly reader: CachedPageReader;
@@ -139,6 +143,7 @@ type ReaderKind = 'session' | 'replay';
 interface SendState {
   readonly window: SendWindow;
   readonly inflight: DurableInflight;
+  readonly allowance: InflightAllowance | undefined;
 }
 
 /** Immutable list shared by all sessions that have nothing in flight at start(), or are offline. */
@@ -193,6 +198,11 @@ export class PersistentSessionDelivery
     assert(this.#link === undefined, 'the previous connection must be detached');
     assert(this.#resendQueue === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
     this.#link = link;
+    const { inflightMemory } = this.#deps;
+    if (inflightMemory !== undefined && isLate(inflightMemory)) {
+      this.#sendState ??= this.#createSendState();
+      this.#sendState.allowance?.onLateConnection();
+    }
     if (!this.#unreadOffsets.awaitsScan) this.#unreadOffsets.arrive();
     if (this.#sendState !== undefined) this.#resumeHandshakes(link, this.#sendState);
     this.#maybeRead();
@@ -236,7 +246,8 @@ export class PersistentSessionDelivery
     this.#resendQueue = NOTHING_TO_RESEND;
     this.#reader?.cancelRetry();
     if (this.#sendState === undefined) return;
-    const { window, inflight } = this.#sendState;
+    const { window, inflight, allowance } = this.#sendState;
+    allowance?.onDisconnected();
     inflight.clearOutgoing();
     inflight.logDiscards();
     inflight.endMonitoring();
@@ -271,10 +282,12 @@ export class PersistentSessionDelivery
     const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
     const onPacketIdStored = () => this.#onPacketIdStored();
     const onReleased = (entry: Inflight) => this.#onReleased(entry);
-    const inflight = new DurableInflight({ inflightMax, logStep, onPacketIdStored, onReleased }, from);
+    const { inflightMemory } = this.#deps;
+    const allowance = inflightMemory && new InflightAllowance(inflightMemory, this);
+    const inflight = new DurableInflight({ inflightMax, allowance, logStep, onPacketIdStored, onReleased }, from);
     const window = new SendWindow(inflight, inflightMax, this.#deps.stats);
     if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
-    return { window, inflight };
+    return { window, inflight, allowance };
   }
 
   #releaseIdleSendState(): void {
@@ -289,6 +302,12 @@ export class PersistentSessionDelivery
   }
 
   get #sendQuota(): number {
+    const quota = this.#clientQuota;
+    return quota > 0 && !this.#isResending && this.#sendState?.allowance?.admits() === false ? 0 : quota;
+  }
+
+  /** The send quota, regardless of the node's limit. */
+  get #clientQuota(): number {
     const port = this.#link?.port;
     return port === undefined || port.congested || port.isWindowFull ? 0 : this.#window.quota;
   }
@@ -351,7 +370,7 @@ export class PersistentSessionDelivery
     if (link === undefined || (kind === 'replay' ? this.replayCapacity(at) : this.assignmentCapacity) === 0)
       return 'refused';
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
-    message.own(); // may be reassigned later
+    message.ownTightly(); // may be reassigned later
     return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
   }
 
@@ -361,12 +380,12 @@ export class PersistentSessionDelivery
     this.#deps.stats.onQueueFull('queue', { client: this.queue, topic }, () => ({ consumer: this.consumer, topic }));
   }
 
-  /** Only the send window can hold a message that is not in the log. */
+  /** Only the send window can hold a message that is not in the log, so the node's limit does not refuse it. */
   deliverDirect(message: OutgoingMessage, terms: SubscriptionGrant): DirectOutcome {
     assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
     const link = this.#link;
-    if (link === undefined || link.port.isLeaving || this.capacity === 0) return 'full';
-    message.own();
+    if (link === undefined || link.port.isLeaving || this.#isResending || this.#clientQuota === 0) return 'full';
+    message.ownTightly();
     const outcome = this.#send(link, { message, terms, at: undefined, assignment: undefined });
     return outcome === 'tooLarge' ? 'dropped' : 'taken';
   }
@@ -581,6 +600,7 @@ export class PersistentSessionDelivery
       stage,
       mayBeDuplicate,
       hasLogWriteFailed: false,
+      bytes: kind === 'subscription' ? entryBytesOf(topicName) : keptBytesOf(message),
     } as Inflight;
     this.#inflight.add(entry);
     const link = this.#link;
@@ -621,6 +641,7 @@ export class PersistentSessionDelivery
   onPuback(packetId: number, reason: ReasonCode, text?: string): void {
     this.#takeQuotaIfNotResent(packetId);
     const effect = this.#link && this.#window.puback(packetId, this.#link);
+    if (effect === 'settled') this.#sendState?.allowance?.onAck();
     if (effect === 'settled') this.#endDelivery(packetId, reason, text);
     else if (effect === 'cut-short') this.#logAndEndDelivery(packetId);
   }
@@ -642,6 +663,7 @@ export class PersistentSessionDelivery
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
+    this.#sendState?.allowance?.onAck();
     if (effect === 'settled' || effect === 'cut-short') this.#logAndEndDelivery(packetId, reason, text);
     else if (effect === 'released') {
       this.#inflight.onPubrec(entry);
@@ -840,7 +862,7 @@ export class PersistentSessionDelivery
     const { at, monitoring, monitored } = entry;
     const resent: GroupAssignment = { kind: 'group', owner: NO_OWNER, message, terms, at, monitoring };
     if (monitored !== undefined || !this.#deps.deadLetterWriter(resent)) return;
-    message.own();
+    message.ownTightly();
     this.#inflight.monitor(entry, resent);
   }
 

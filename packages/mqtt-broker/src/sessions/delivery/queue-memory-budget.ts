@@ -2,25 +2,29 @@
 //
 // A single slow subscriber must not delay publishers for long, so its own queue is bounded (subscriber-queue.ts). Many
 // slow subscribers together can exhaust the node's memory, so publishers are paused before the budget is used up
-// (limits/backpressure-gate.ts). If they resume and exceed the budget, messages are dropped and counted.
+// (limits/backpressure-gate.ts). If they resume and exceed the budget, the largest queues lose their oldest messages,
+// which are counted. A message counts once, however many queues hold it.
 
 import { BackpressureGate, type BackpressureKinds, type PausablePublisher } from '../../limits/backpressure-gate.js';
 import type { QueueBurstPolicy } from '../../limits/payload-limits.js';
-import { SHARED_FRAME_BYTES } from '../../network/buffers/flush-scheduler.js';
 import { OutboundMemoryPool } from '../../network/buffers/outbound-memory-pool.js';
 import { SMALL_BYTES_MAX } from '../../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { QueueSizes } from './queue-sizes.js';
 
 /** Overhead of one queue entry, in bytes. */
 const ENTRY_BYTES = 128;
+/** Queues may exceed their default limits while together they take at most this part of the budget. */
+const SPARE_SHARE = 1 / 2;
 const NO_BURSTS: QueueBurstPolicy = { burstBytes: 0, isByteLimitSet: true, isMessageLimitSet: true };
 
 export class QueueMemoryBudget {
   readonly kinds: BackpressureKinds;
   readonly bursts: QueueBurstPolicy;
-  /** The number of queues that hold each message. Small messages count for every queue, as they do in sockets. */
-  readonly #holders = new Map<OutgoingMessage, { readonly payload: Buffer; queues: number }>();
-  readonly #bytesMax: number;
+  readonly sizes = new QueueSizes();
+  /** The payload for which a large message is counted, because a download may replace it by an equal one. */
+  readonly #largePayloads = new Map<OutgoingMessage, Buffer>();
+  readonly bytesMax: number;
   readonly #sockets: OutboundMemoryPool;
   /** Bytes in subscriber queues and socket buffers. */
   readonly #backlog: BackpressureGate;
@@ -44,7 +48,7 @@ export class QueueMemoryBudget {
     this.kinds = kinds;
     this.bursts = bursts;
     this.#sockets = sockets;
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
     this.#backlog = new BackpressureGate(kinds.queues, { bytesMax, messagesMax: Number.POSITIVE_INFINITY });
   }
 
@@ -58,15 +62,46 @@ export class QueueMemoryBudget {
     return this.#sockets.deferredShare(0);
   }
 
-  /** Reserves memory for a message, and detaches it from its read buffer. Returns `full` if it must be dropped. */
-  reserve(message: OutgoingMessage): 'room' | 'full' {
-    if (this.#sockets.usedBytes >= this.#bytesMax) return 'full'; // exceeded by one message at most
-    message.own();
-    const { payload } = message;
-    const isLarge = payload.length > SMALL_BYTES_MAX && !this.#holders.has(message);
-    if (isLarge && (this.bytes >= this.#bytesMax || !this.#sockets.downloads.accepts(payload))) return 'full';
+  /** Whether a queue may exceed its default limits by this much memory. */
+  hasSpare(bytes: number): boolean {
+    return this.bytes + bytes <= this.bytesMax * SPARE_SHARE;
+  }
+
+  /** Like hasSpare(), but takes the memory from larger queues that exceed their own limits. */
+  makeSpareFor(message: OutgoingMessage, queueBytes: number): boolean {
+    while (!this.hasSpare(message.isQueued ? 0 : message.memoryBytes)) {
+      const largest = this.sizes.largestAbove(queueBytes + message.memoryBytes);
+      if (largest?.exceedsLimits !== true) return false;
+      largest.dropOldest();
+    }
+    return true;
+  }
+
+  /**
+   * Reserves memory for a message, and detaches it from its read buffer. If there is none, queues that are larger than
+   * `queueBytes` lose theirs. Returns `full` if the message must be dropped.
+   */
+  reserve(message: OutgoingMessage, queueBytes: number): 'room' | 'full' {
+    // The limit is exceeded by one message at most.
+    while (this.#sockets.usedBytes >= this.bytesMax) {
+      const largest = this.sizes.largestAbove(queueBytes + message.memoryBytes);
+      if (largest === undefined) return 'full';
+      largest.dropOldest();
+    }
+    message.ownTightly();
+    if (message.payload.length > SMALL_BYTES_MAX && !message.isQueued)
+      while (this.bytes >= this.bytesMax || !this.#sockets.downloads.accepts(message.payload))
+        if (!this.dropForLarge(message, queueBytes)) return 'full';
     this.#count(message, 1);
     return 'room';
+  }
+
+  /** Drops one message of a larger queue to make room for a large payload. Returns false if that would not help. */
+  dropForLarge(message: OutgoingMessage, queueBytes: number): boolean {
+    const largest = this.sizes.largestAbove(queueBytes + message.memoryBytes);
+    if (largest === undefined || (this.bytes < this.bytesMax && !largest.hasLargePayload)) return false;
+    largest.dropOldest();
+    return true;
   }
 
   /** Releases the memory reserved by reserve(). */
@@ -74,30 +109,28 @@ export class QueueMemoryBudget {
     this.#count(message, -1);
   }
 
-  /** Returns the payload if this is the first queue to hold the message, or the last to release it. */
-  #countHolder(message: OutgoingMessage, sign: 1 | -1): Buffer | undefined {
-    const held = this.#holders.get(message) ?? { payload: message.payload, queues: 0 };
-    held.queues += sign;
-    if (held.queues === 0) this.#holders.delete(message);
-    else if (sign === 1 && held.queues === 1) this.#holders.set(message, held);
-    else return undefined;
-    return held.payload;
-  }
-
   #count(message: OutgoingMessage, sign: 1 | -1): void {
-    const { heldBytes } = message;
-    const payload = heldBytes < SHARED_FRAME_BYTES ? message.payload : this.#countHolder(message, sign);
-    const bytes = ENTRY_BYTES + (payload === undefined ? 0 : heldBytes);
+    const isOnlyQueue = message.countQueue(sign);
+    const bytes = ENTRY_BYTES + (isOnlyQueue ? message.memoryBytes : 0);
     this.bytes += sign * bytes;
     this.#sockets.queuedBytes += sign * bytes;
-    if (payload !== undefined && payload.length > SMALL_BYTES_MAX) {
-      this.#sockets.queuedBytes -= sign * payload.length; // it counts as a download
-      if (sign === 1) this.#sockets.holdPayload(payload, 'queue');
-      else this.#sockets.releasePayload(payload, 'queue');
-    }
+    if (isOnlyQueue && message.payload.length > SMALL_BYTES_MAX) this.#countAsDownload(message, sign);
     const change = this.#sockets.usedBytes - this.#backlog.bytes;
     if (change > 0) this.#backlog.add(change, 0);
     else this.#backlog.remove(-change, 0);
+  }
+
+  #countAsDownload(message: OutgoingMessage, sign: 1 | -1): void {
+    const payload = this.#largePayloads.get(message) ?? message.payload;
+    this.#sockets.queuedBytes -= sign * payload.length;
+    this.#sockets.queuedPayloadBytes += sign * payload.length;
+    if (sign === 1) {
+      this.#largePayloads.set(message, payload);
+      this.#sockets.holdPayload(payload, 'queue');
+    } else {
+      this.#largePayloads.delete(message);
+      this.#sockets.releasePayload(payload, 'queue');
+    }
   }
 
   /** Records that a message's publisher must be paused, if the subscriber's backlog is full. */

@@ -3,7 +3,9 @@
 // Invariants:
 //   - The queue is bounded by message count, by bytes and by the node's budget. Excess messages are dropped and
 //     counted. A single message fits regardless of its size.
-//   - A limit that the user has not set gives way to the allowance of a QoS 0 burst, so that QoS 1 never loses more.
+//   - A limit that the user has not set gives way to BEHIND_MESSAGES of any size, and to the allowance of a QoS 0
+//     burst, while the node has spare memory.
+//   - When the node's memory runs out, the largest queues lose their oldest messages (queue-memory-budget.ts).
 //   - Backpressure starts before messages are dropped. A publisher whose message nearly fills the queue is paused until
 //     the queue is half empty (limits/backpressure-gate.ts). Messages from a peer broker get extra headroom until their publisher
 //     is paused.
@@ -13,9 +15,11 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { BackpressureGate } from '../../limits/backpressure-gate.js';
 import { ENTRY_BYTES } from '../../network/buffers/blocked-publish-queue.js';
+import { SMALL_BYTES_MAX } from '../../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';
+import { NO_CLASS, type SizedQueue } from './queue-sizes.js';
 
 /**
  * Extra queue capacity for messages that publishers on a peer broker send before the pause request reaches them. At the
@@ -23,6 +27,8 @@ import type { QueueMemoryBudget } from './queue-memory-budget.js';
  */
 const PEER_HEADROOM = { messages: 32_768, bytes: 4 * MiB } as const;
 const NO_HEADROOM = { messages: 0, bytes: 0 } as const;
+/** A subscriber may fall this far behind with messages of any size. */
+const BEHIND_MESSAGES = 1000;
 
 export interface SubscriberQueueDeps {
   readonly options: { readonly queuedMessagesMax: number; readonly queuedBytesMax: number };
@@ -43,11 +49,16 @@ const droppedFor = (who: QueueOwner, { topicName: topic }: OutgoingMessage): Dro
 });
 
 /** The queue of a lagging client or shared subscription that does not read from the log. */
-export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
+export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> implements SizedQueue {
   readonly #deps: SubscriberQueueDeps;
   readonly #waiting: BoundedQueue<T>;
   readonly #backlog: BackpressureGate;
   readonly #burstBytes: number;
+  /** Set by the first push(). */
+  #who: QueueOwner | undefined;
+  #largePayloads = 0;
+  memoryBytes = 0;
+  sizeClass = NO_CLASS;
 
   /** `deps` is shared by all queues. */
   constructor(deps: SubscriberQueueDeps, burstBytes = deps.queueBudget.bursts.burstBytes) {
@@ -68,24 +79,38 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
 
   /** Whether the message or byte limit has been reached. */
   get isFull(): boolean {
-    return !this.#fits(1, NO_HEADROOM);
+    const room = this.#roomFor(1, NO_HEADROOM);
+    const oldest = this.peek()?.message;
+    return room === 'none' || (room === 'spare' && !this.#deps.queueBudget.hasSpare(oldest?.memoryBytes ?? 0));
+  }
+
+  get exceedsLimits(): boolean {
+    const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
+    return this.length > queuedMessagesMax || this.bytes > queuedBytesMax;
+  }
+
+  get hasLargePayload(): boolean {
+    return this.#largePayloads > 0;
   }
 
   /** The node's budget may still refuse the message. */
-  hasRoomFor({ heldBytes }: OutgoingMessage): boolean {
-    return this.#fits(heldBytes, NO_HEADROOM);
+  hasRoomFor({ heldBytes, memoryBytes }: OutgoingMessage): boolean {
+    const room = this.#roomFor(heldBytes, NO_HEADROOM);
+    return room === 'own' || (room === 'spare' && this.#deps.queueBudget.hasSpare(memoryBytes));
   }
 
-  #fits(bytes: number, headroom: { readonly messages: number; readonly bytes: number }): boolean {
+  /** `own`: it is within the queue's limits. `spare`: it may exceed them if the node has spare memory. */
+  #roomFor(bytes: number, headroom: { readonly messages: number; readonly bytes: number }): 'own' | 'spare' | 'none' {
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     const queuedBytes = this.#backlog.bytes;
     const isFirst = queuedBytes === 0 && queuedBytesMax > 0; // a single message always fits
     const fitsBytes = isFirst || queuedBytes + bytes <= queuedBytesMax + headroom.bytes;
     const fitsCount = queuedMessagesMax > 0 && this.length < queuedMessagesMax + headroom.messages;
-    if (fitsBytes && fitsCount) return true;
+    if (fitsBytes && fitsCount) return 'own';
     const { bursts, burstShare } = this.#deps.queueBudget;
-    if ((!fitsBytes && bursts.isByteLimitSet) || (!fitsCount && bursts.isMessageLimitSet)) return false;
-    return queuedBytes + bytes + this.length * ENTRY_BYTES <= Math.min(this.#burstBytes, burstShare);
+    if ((!fitsBytes && bursts.isByteLimitSet) || (!fitsCount && bursts.isMessageLimitSet)) return 'none';
+    const isBurst = queuedBytes + bytes + this.length * ENTRY_BYTES <= Math.min(this.#burstBytes, burstShare);
+    return isBurst || this.length < BEHIND_MESSAGES ? 'spare' : 'none';
   }
 
   /** Whether the queue applies backpressure to publishers. */
@@ -109,24 +134,45 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const { bytes: queuedBytes } = this.#backlog;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
     const isInFlight = queueBudget.isMessageFromPeer && this.#backlog.isAwaited;
-    if (!this.#fits(bytes, isInFlight ? PEER_HEADROOM : NO_HEADROOM)) {
+    const room = this.#roomFor(bytes, isInFlight ? PEER_HEADROOM : NO_HEADROOM);
+    if (room === 'none') {
       stats.onQueueFull('queue', droppedFor(who, message), () => {
         const queued = { messages: this.length, messagesMax, queuedBytes, bytesMax };
         return { ...who, topic: message.topicName, bytes, ...queued };
       });
       return 'dropped';
     }
-    if (queueBudget.reserve(message) === 'full') {
-      stats.onQueueFull('node_queue', droppedFor(who, message), () => {
-        return { ...who, topic: message.topicName, bytes, queuedBytes: queueBudget.bytes };
-      });
+    const lacksSpare = room === 'spare' && !queueBudget.makeSpareFor(message, this.memoryBytes);
+    if (lacksSpare || queueBudget.reserve(message, this.memoryBytes) === 'full') {
+      this.#reportNodeFull(message, who);
       return 'dropped';
     }
+    this.#who = who;
     this.#waiting.push(item);
+    this.#count(message, 1);
+    queueBudget.sizes.update(this);
     this.#backlog.add(bytes);
     if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // no space for another of this size
     queueBudget.pauseIfFull(message, this.#backlog);
     return 'waits';
+  }
+
+  dropOldest(): void {
+    const oldest = this.shift();
+    assert(oldest !== undefined && this.#who !== undefined, 'a queue that loses a message must have one');
+    this.#reportNodeFull(oldest.message, this.#who);
+  }
+
+  #reportNodeFull(message: OutgoingMessage, who: QueueOwner): void {
+    const { stats, queueBudget } = this.#deps;
+    stats.onQueueFull('node_queue', droppedFor(who, message), () => {
+      return { ...who, topic: message.topicName, bytes: message.heldBytes, queuedBytes: queueBudget.bytes };
+    });
+  }
+
+  #count({ memoryBytes, payload }: OutgoingMessage, sign: 1 | -1): void {
+    this.memoryBytes += sign * memoryBytes;
+    if (payload.length > SMALL_BYTES_MAX) this.#largePayloads += sign;
   }
 
   shift(): T | undefined {
@@ -164,6 +210,9 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const bytes = message.heldBytes;
     this.#backlog.remove(bytes);
     assert(this.length > 0 || this.#backlog.bytes === 0, 'an empty queue must have no bytes');
-    this.#deps.queueBudget.release(message);
+    this.#count(message, -1);
+    const { queueBudget } = this.#deps;
+    if (this.length === 0) queueBudget.sizes.update(this);
+    queueBudget.release(message);
   }
 }

@@ -1,4 +1,5 @@
 import { expect, it, jest } from '@jest/globals';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { OutgoingMessage } from '../../protocol/outgoing-message.js';
@@ -6,7 +7,7 @@ import { type GroupAssignment, rejectionOf } from '../../sessions/delivery/deliv
 import { createShareStrategy } from '../../sessions/routing/share-strategy.js';
 import { SharedGroup } from '../../sessions/routing/shared-group.js';
 import type { Reread } from '../jobs/group-message.js';
-import { GroupQueue } from './group-queue.js';
+import { GroupQueue, nodeLimitsOf } from './group-queue.js';
 
 const message = new OutgoingMessage({ topicName: 't', payload: Buffer.from('a'), qos: 1 } as never, 0, 'own');
 
@@ -22,7 +23,7 @@ async function groupWithRetries(retries: number, others = 0) {
   const wake = () => queue.dispatchWaiting();
   const source = { name, group, canReread: true, reread, settle, assign: () => {}, onCursorMoved: () => {}, wake };
   const deps = { clock, logger: { warn }, inboxes, stats: { discards: { record } } };
-  const node = { isPaused: false, bufferedBytes: 0, scheduled: others };
+  const node = { isPaused: false, bufferedBytes: 0, scheduled: others, ...nodeLimitsOf(256 * MiB) };
   const queue: GroupQueue = new GroupQueue(source as never, deps as never, node);
   queue.configure({ group: 'g', retryDelayMs: 1000 });
   for (let offset = 0; offset < retries; offset++) queue.offer(message, { shard: 0, offset });

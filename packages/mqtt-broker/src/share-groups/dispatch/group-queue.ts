@@ -117,10 +117,18 @@ interface GivenUpMessage {
 export interface NodeQueueState {
   /** Set for good when the broker stops. Outcomes are still handled, but nothing is sent. */
   isPaused: boolean;
-  /** The sum of the groups' buffered bytes. */
+  /** The memory of the groups' buffered messages. */
   bufferedBytes: number;
+  readonly bufferedBytesMax: number;
   /** The number of messages in the groups' retry schedules, and of their waiting dead letters. */
   scheduled: number;
+  readonly scheduledMax: number;
+}
+
+/** Returns the limits of NodeQueueState, which follow the node's limit on queued bytes. */
+export function nodeLimitsOf(queuedNodeBytesMax: number): Pick<NodeQueueState, 'bufferedBytesMax' | 'scheduledMax'> {
+  const scale = Math.min(1, Math.max(NODE_MAX.scaleMin, queuedNodeBytesMax / NODE_MAX.queuedBytes));
+  return { bufferedBytesMax: NODE_MAX.bufferedBytes * scale, scheduledMax: Math.floor(NODE_MAX.scheduled * scale) };
 }
 
 /** The group's backlog. A message is assigned from when the queue takes it until it is settled. */
@@ -146,10 +154,13 @@ interface QueueSource {
 }
 
 /** Bounds the messages that wait with their payload. Further messages stay in the backlog. */
-const BUFFERED_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
+const BUFFERED_MAX = { messages: 10_000, bytes: 16 * MiB };
 
-/** At the node's limit, a group takes no new messages, unless it has fewer than `reserved` in its own schedule. */
-const SCHEDULED_MAX = { node: 250_000, reserved: 100 };
+/** The limits of a node that may queue at least `queuedBytes`. A smaller one has less, down to `scaleMin` of them. */
+const NODE_MAX = { queuedBytes: 256 * MiB, bufferedBytes: 128 * MiB, scheduled: 250_000, scaleMin: 1 / 8 };
+
+/** At the node's limit, a group takes no new messages, unless it has fewer than this in its own schedule. */
+const SCHEDULED_RESERVED = 100;
 /** Further retried dead letters wait in storage, so that one queue cannot fill the node's schedule with them. */
 const RETRIED_DEAD_LETTERS_MAX = 100_000;
 /** The delay of a dead letter that no member of a declared queue may read. */
@@ -245,7 +256,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#node = node;
     this.history = new JobHistory(source.name.group, deps);
     this.#eligibility = new MemberEligibility(source);
-    this.#warnings = new QueueWarnings(source.name.group, SCHEDULED_MAX.node, deps);
+    this.#warnings = new QueueWarnings(source.name.group, node.scheduledMax, deps);
     const { clock } = deps;
     this.#schedule = new RetrySchedule({
       clock,
@@ -552,7 +563,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#move(item, 'acquired', session); // first, because the offer may settle it
     if (!usesCrashGuard || this.#deps.crashGuard.admit(item, this) === 'now')
       return this.#deliver(item, member, isBurst);
-    item.message.own();
+    item.message.ownTightly();
     return 'taken';
   }
 
@@ -677,8 +688,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   get #isScheduleFull(): boolean {
     return (
-      this.#node.scheduled >= SCHEDULED_MAX.node &&
-      this.#schedule.size + this.#waitingDeadLetters.size >= SCHEDULED_MAX.reserved
+      this.#node.scheduled >= this.#node.scheduledMax &&
+      this.#schedule.size + this.#waitingDeadLetters.size >= SCHEDULED_RESERVED
     );
   }
 
@@ -688,7 +699,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       return;
     }
     this.#markDelayed(item, delayMs);
-    item.message.own();
+    item.message.ownTightly();
     this.#keys?.delayed(item);
     queueMicrotask(() => this.#addToSchedule(item)); // the message may still be being dispatched
   }
@@ -868,7 +879,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
   resend(message: OutgoingMessage): Promise<boolean> {
     const item = new GroupMessage(message, undefined, this.#sequence++, this);
-    message.own();
+    message.ownTightly();
     this.#source.assign(undefined);
     if (!this.#delayIfBlocked(item)) this.#requeue(item);
     return this.#trackResend(item);
@@ -1062,16 +1073,16 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return (
       messages < BUFFERED_MAX.messages &&
       bytes < BUFFERED_MAX.bytes &&
-      this.#node.bufferedBytes < BUFFERED_MAX.nodeBytes
+      this.#node.bufferedBytes < this.#node.bufferedBytesMax
     );
   }
 
   #countBuffered({ message }: Pick<GroupMessage, 'message'>, change: 1 | -1): void {
-    message.own();
+    message.ownTightly();
     if (message.publishedAtMs === 0) message.stamp(this.#deps.clock.wallTime());
     this.#buffered.messages += change;
     this.#buffered.bytes += change * message.heldBytes;
-    this.#node.bufferedBytes += change * message.heldBytes;
+    this.#node.bufferedBytes += change * message.memoryBytes;
   }
 
   /** Yields the messages that wait with their payload. */

@@ -2,6 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { backpressureKinds } from '../../limits/backpressure-gate.js';
+import { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { QueueMemoryBudget } from '../../sessions/delivery/queue-memory-budget.js';
 import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
 import { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
@@ -49,7 +50,7 @@ function waitingGroups(workers: readonly Worker[]) {
   const shareDispatcher = new ShareDispatcher({
     options: { tenant: 't', queuedMessagesMax: 10, queuedBytesMax: 1000 },
     groupsOf: (member: GroupMember) => index.groupsOf(member),
-    queueBudget: new QueueMemoryBudget(1_000_000, backpressureKinds(clock)),
+    queueBudget: new QueueMemoryBudget(10_000_000, backpressureKinds(clock)),
     policies: new ShareGroupPolicies(),
     strategyFor: () => createShareStrategy('round_robin', createPrng(1)),
     inboxes: new MemberInboxes({} as never),
@@ -59,8 +60,9 @@ function waitingGroups(workers: readonly Worker[]) {
     const name = { group: 'g', filter: `jobs/${i}` };
     const session = workers[i % workers.length] as Worker; // in range
     index.addShared(name, { session, qos: 1, retainAsPublished: false, subscriptionIdentifier: undefined });
-    const message = { topicName: name.filter, publisherId: 'p', qos: 1, payload: 'x', heldBytes: 1, own: () => {} };
-    for (const group of index.match(name.filter).groups) shareDispatcher.dispatch(message as never, group, undefined);
+    const fields = { topicName: name.filter, publisherId: 'p', qos: 1, payload: Buffer.from('x') };
+    const message = new OutgoingMessage(fields as never, 0, 'own');
+    for (const group of index.match(name.filter).groups) shareDispatcher.dispatch(message, group, undefined);
   }
   for (const worker of workers) worker.asked = 0;
   return { index, shareDispatcher };

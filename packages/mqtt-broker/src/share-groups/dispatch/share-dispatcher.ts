@@ -16,6 +16,7 @@ import { ShardReader } from '../../storage/log/shard-reader.js';
 import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
 import { describeFailure } from '../jobs/delivery-failures.js';
 import type { GroupName } from '../jobs/share-groups.js';
+import { type NodeQueueState, nodeLimitsOf } from './group-queue.js';
 import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './share-backlog.js';
 
 export interface ShareDispatcherDeps extends ShareBacklogDeps {
@@ -39,15 +40,12 @@ export class ShareDispatcher {
   /** Whether this broker is the group coordinator. */
   isCoordinator = true;
   readonly storesAll: boolean;
-  readonly #node = {
-    isPaused: false,
-    bufferedBytes: 0,
-    scheduled: 0,
-    wake: (backlog: ShareBacklog) => this.wake(backlog),
-  };
+  readonly #node: NodeQueueState & { readonly wake: (backlog: ShareBacklog) => void };
 
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
+    const limits = nodeLimitsOf(deps.queueBudget.bytesMax);
+    this.#node = { isPaused: false, bufferedBytes: 0, scheduled: 0, ...limits, wake: (backlog) => this.wake(backlog) };
     this.#qos0Log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
     this.#wakeups = new PacedWakeups(deps.clock, (member) => this.#pumpGroupsOf(member));
     this.storesAll = deps.storesAll;
@@ -316,7 +314,7 @@ export class ShareDispatcher {
     for (let next = memoryQueue.peek(); next !== undefined; next = memoryQueue.peek()) {
       if (this.#checkExpiry(next, backlog) && backlog.queue.offer(next.message, next.at) === 'refused')
         return 'refused';
-      memoryQueue.shift();
+      if (memoryQueue.peek() === next) memoryQueue.shift(); // unless a hook's message has displaced it
     }
     return 'taken';
   }

@@ -99,7 +99,7 @@ export class GroupMessage implements AssignmentOwner {
   }
 
   load(message: OutgoingMessage): void {
-    message.own();
+    message.ownTightly();
     this.#message = message;
   }
 

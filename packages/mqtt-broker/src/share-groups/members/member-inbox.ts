@@ -109,7 +109,7 @@ export class MemberInbox {
     // A hash strategy waits for this member, so one message is queued in order to start its timeout.
     const startsTimeout = this.#oldest === undefined && this.#hasTimeout(assignment);
     if (!(this.hasCapacity || startsTimeout) || !this.#consumer.mayRead(message.topicName)) return 'refused';
-    message.own();
+    message.ownTightly();
     this.#local.turns = Math.max(0, this.#local.turns - 1);
     this.#local.messages++;
     this.#local.bytes += message.heldBytes;
@@ -120,7 +120,7 @@ export class MemberInbox {
   /** Accepts a message that a peer dispatches. */
   add(assignment: GroupAssignment): void {
     if (this.#waiting.length === 0 && this.#deliver(assignment, checkArrival) === 'taken') return;
-    assignment.message.own();
+    assignment.message.ownTightly();
     this.#local.turns = Math.min(this.#local.turns + 1, this.window);
     this.#push(assignment, false);
   }

@@ -26,7 +26,7 @@ import type { ReadPrerequisite } from './read-prerequisites.js';
  */
 const LIMITS = { waitMs: 3000, bytes: 6 * MiB, queueShare: 0.75 } as const;
 const STOP_WAITING_AT = 2 / 3;
-/** The memory of a held message, besides its content. */
+/** The memory of an entry, besides its message. */
 const ENTRY_BYTES = 384;
 
 /** A read that cannot begin before the held messages that precede its SUBSCRIBE are sent. */
@@ -56,8 +56,8 @@ interface HeldMessage extends LiveMessage {
 export interface HeldMessagesDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
-  /** The held messages of all sessions. */
-  readonly memory: { bytes: number; readonly bytesMax: number };
+  /** The held messages of all sessions. Each counts once, and `holders` has the number of its entries. */
+  readonly memory: { bytes: number; readonly bytesMax: number; readonly holders: Map<OutgoingMessage, number> };
 }
 
 interface HeldMessagesOwner {
@@ -189,7 +189,7 @@ export class HeldMessages {
     const entry = { ...live, sinceMs: this.#deps.clock.now(), bytes: message.heldBytes + ENTRY_BYTES };
     this.#enforceLimits(() => this.#usageWith(entry));
     if (this.isEmpty) return false;
-    message.own();
+    message.ownTightly();
     if (at !== undefined) this.#session.delivery.deliverStored(message, terms, at);
     this.#entries.push(entry);
     this.#updateTotals(entry, 1);
@@ -213,7 +213,7 @@ export class HeldMessages {
       : 0;
     return Math.max(
       (this.#bytes + bytes) / Math.min(LIMITS.bytes, port.writeBuffer.burstBytes / 2),
-      (memory.bytes + bytes) / memory.bytesMax,
+      (memory.bytes + ENTRY_BYTES + (memory.holders.has(message) ? 0 : message.memoryBytes)) / memory.bytesMax,
       (queueUsage ?? 0) / LIMITS.queueShare,
     );
   }
@@ -368,7 +368,11 @@ export class HeldMessages {
   #updateTotals(entry: HeldMessage, sign: 1 | -1): void {
     const { message, bytes } = entry;
     this.#bytes += sign * bytes;
-    this.#deps.memory.bytes += sign * bytes;
+    const { memory } = this.#deps;
+    const holders = (memory.holders.get(message) ?? 0) + sign;
+    if (holders === 0) memory.holders.delete(message);
+    else memory.holders.set(message, holders);
+    memory.bytes += sign * (ENTRY_BYTES + (holders === (sign === 1 ? 1 : 0) ? message.memoryBytes : 0));
     if (this.#bytes === 0) {
       this.#timer?.cancel();
       this.#timer = undefined;

@@ -55,7 +55,7 @@ export class OvertakenTopics {
     if (!isQoS0(live))
       topic.overtaker = undefined; // the queue now ends with a newer message
     else if (message.retain) {
-      message.own();
+      message.ownTightly();
       if (topic.overtaker === undefined) this.#watchToQueueEnd(message.topicName, live);
       else topic.overtaker = live;
     }

@@ -19,7 +19,8 @@ export class SequencerRegistry {
   readonly #sequencers = new Map<Session, SessionSequencer>();
 
   constructor(deps: Omit<SessionSequencerDeps, 'memory' | 'onIdle'>, queuedBytesNodeMax: number) {
-    const memory = { bytes: 0, bytesMax: Math.min(NODE_LIMIT.bytes, queuedBytesNodeMax * NODE_LIMIT.queueShare) };
+    const bytesMax = Math.min(NODE_LIMIT.bytes, queuedBytesNodeMax * NODE_LIMIT.queueShare);
+    const memory = { bytes: 0, bytesMax, holders: new Map() };
     this.#deps = { ...deps, memory, onIdle: (session) => this.#sequencers.delete(session) };
   }
 
