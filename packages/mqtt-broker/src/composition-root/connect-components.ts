@@ -8,6 +8,7 @@ import { SessionReceiver } from '../engine/session-lifecycle/migration/session-r
 import { SessionSender } from '../engine/session-lifecycle/migration/session-sender.js';
 import { SessionOwners } from '../engine/session-lifecycle/session-owner.js';
 import type { SessionPacketHandlerDeps } from '../engine/session-lifecycle/session-packet-handler.js';
+import { UnreleasedPacketLimit } from '../engine/session-lifecycle/unreleased-packet-limit.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';
@@ -114,6 +115,7 @@ export function createConnectComponents(
     pendingStarts,
     recheck,
     unreleased,
+    unreleasedLimit: new UnreleasedPacketLimit({ options, limitReporter, qos2Tracker }),
     qos2Tracker,
     routing,
     registry,

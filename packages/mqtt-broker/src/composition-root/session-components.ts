@@ -185,6 +185,7 @@ export function createSessionComponents(
   });
   // Publishes wills. `onDone()` is called if a will completes later.
   const wills = new WillPublisher({
+    waitingBytesMax: options.memoryShares.unstoredBytes,
     clock,
     logger,
     tenant,

@@ -21,21 +21,21 @@ const VIEWER_TIMEOUT_MS = 60_000;
 /** Interval at which counts are propagated to parent branches. */
 const ROUND_MS = 250;
 const TOPICS_MAX = 20_000;
-const BYTES_MAX = 32 * MiB;
-/** Maximum number of extra branches. They aggregate the topics that do not fit within TOPICS_MAX and BYTES_MAX. */
-const MORE_BRANCHES_MAX = 1_000;
-/** Memory overhead of a topic, excluding its name and value. */
-const TOPIC_BYTES = 800;
+/** Extra branches aggregate the topics that do not fit into a full tree. They may exceed its size by this fraction. */
+const MORE_BRANCHES = { count: 1_000, share: 1 / 8 } as const;
+/** Memory overhead of a level, excluding its name, and of a topic, excluding its value and its publishers. */
+const LEVEL_BYTES = 400;
+const TOPIC_BYTES = 200;
 /** Messages sampled per second. */
 const MESSAGES_MAX = 20_000;
 /** Bytes stored per value, for ordinary topics and for topics that a viewer has open. */
 const VALUE_BYTES_MAX = 1024;
 const OPEN_VALUE_BYTES_MAX = MiB;
 /**
- * While the tree is smaller than `bytes`, values up to `valueBytesMax` are stored in full. They are then complete when
- * a viewer opens the topic.
+ * While the tree has at most this share of its size, values up to `valueBytesMax` are stored in full. They are then
+ * complete when a viewer opens the topic.
  */
-const SMALL_TREE = { bytes: BYTES_MAX / 4, valueBytesMax: 64 * 1024 } as const;
+const SMALL_TREE = { share: 1 / 4, valueBytesMax: 64 * 1024 } as const;
 /** Maximum number of open topics. The values of further topics are truncated. */
 const OPEN_MAX = 8;
 /** Viewers poll several times a second, so an open topic that is not polled for this long can be evicted. */
@@ -87,6 +87,7 @@ export class LiveTopicCounters {
   /** Whether callers must pass messages to count(). */
   isOn = false;
   readonly #clock: Clock;
+  readonly #bytesMax: number;
   #counting: Counting | undefined;
   #lastViewedMs = 0;
   #timer: Timer | undefined;
@@ -107,8 +108,9 @@ export class LiveTopicCounters {
   /** Whether a viewer or follow() needs every message. */
   #seesAll = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, bytesMax: number) {
     this.#clock = clock;
+    this.#bytesMax = bytesMax;
   }
 
   /**
@@ -213,7 +215,7 @@ export class LiveTopicCounters {
     const { node, counts, kind } = kept.counted;
     if (node.pending === 0) this.#touched.push(node);
     node.pending += counting.sampleRatio;
-    counts.count(message.publisherId, counting.sampleRatio);
+    counting.bytes += counts.count(message.publisherId, counting.sampleRatio, this.#hasReserve(counting));
     if (kind === 'branch') {
       counting.uncounted.add(message.topicName);
       return;
@@ -252,10 +254,11 @@ export class LiveTopicCounters {
     { counting, atMs }: { readonly counting: Counting; readonly atMs: number },
   ): void {
     const isOpen = this.#open.size > 0 && this.#open.has(message.topicName);
-    const isWhole = counting.bytes < SMALL_TREE.bytes && message.payload.length <= SMALL_TREE.valueBytesMax;
+    const isWhole =
+      counting.bytes < this.#bytesMax * SMALL_TREE.share && message.payload.length <= SMALL_TREE.valueBytesMax;
     const closedBytesMax = isWhole ? SMALL_TREE.valueBytesMax : VALUE_BYTES_MAX;
     const bytesMax = isOpen ? OPEN_VALUE_BYTES_MAX : closedBytesMax;
-    const isFull = counting.bytes + Math.min(message.payload.length, VALUE_BYTES_MAX) > BYTES_MAX;
+    const isFull = counting.bytes + Math.min(message.payload.length, VALUE_BYTES_MAX) > this.#bytesMax;
     counting.bytes += own.store(message, { atMs, bytesMax: isFull && !isOpen ? 0 : bytesMax });
   }
 
@@ -268,15 +271,16 @@ export class LiveTopicCounters {
   /** Returns the topic's node, or the branch that aggregates the topic if the tree is full. */
   #slotOf(topicName: string, counting: Counting): TopicSlot {
     const levels = topicName.split('/');
-    const isFull = counting.topics >= TOPICS_MAX || counting.bytes >= BYTES_MAX;
+    const isFull = counting.topics >= TOPICS_MAX || counting.bytes >= this.#bytesMax;
+    const isLastBranch = counting.moreBranches >= MORE_BRANCHES.count || !this.#hasReserve(counting);
     let node = counting.root;
     for (const [depth, level] of levels.entries()) {
       const child = node.children.get(level);
-      if (child === undefined && isFull && (depth > 1 || counting.moreBranches >= MORE_BRANCHES_MAX))
-        return branchFor(node, counting);
+      if (child === undefined && isFull && (depth > 1 || isLastBranch)) return branchFor(node, counting);
       if (child === undefined && isFull) counting.moreBranches++;
       node = child ?? node.addChild(level);
-      if (child === undefined) counting.bytes += 2 * node.path.length;
+      // A level is a slice of the topic name, and retains all of it.
+      if (child === undefined) counting.bytes += LEVEL_BYTES + 2 * topicName.length;
     }
     if (node.own === undefined && isFull) return branchFor(node, counting);
     if (node.own === undefined) {
@@ -286,6 +290,10 @@ export class LiveTopicCounters {
       for (const one of node.selfAndAncestors()) one.topics++;
     }
     return { by: counting, node, counts: node.own, kind: 'topic' };
+  }
+
+  #hasReserve({ bytes }: Counting): boolean {
+    return bytes < this.#bytesMax * (1 + MORE_BRANCHES.share);
   }
 
   #nextRound(): void {

@@ -3,11 +3,12 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Message } from '../protocol/message.js';
-import { type LastMessage, withoutCorrelationData } from './topic-tree-node.js';
+import { propertyMemoryBytes } from '../protocol/outgoing-message.js';
+import { type LastMessage, propertiesWithin } from './topic-tree-node.js';
 
 /** Messages stored per second. A person cannot read more. */
 const PER_SECOND_MAX = 100;
-/** Limit on the total size of stored payloads. At least one message is always stored. */
+/** Limit on the total size of stored messages. At least one message is always stored. */
 const BYTES_MAX = MiB;
 
 export interface RecentMessage extends LastMessage {
@@ -28,6 +29,9 @@ interface BufferedMessage {
   readonly message: RecentMessage;
 }
 
+const bytesOf = ({ topicName, payload, properties }: RecentMessage): number =>
+  topicName.length + payload.length + propertyMemoryBytes(properties);
+
 /** The recent messages of one open topic or filter. */
 export class RecentMessages {
   #buffered: BufferedMessage[] = [];
@@ -43,18 +47,16 @@ export class RecentMessages {
     if (second !== this.#second) this.#inSecond = 0;
     this.#second = second;
     if (++this.#inSecond > PER_SECOND_MAX) return;
-    const { topicName, qos, retain, publisherId, properties } = message;
+    const { topicName, qos, retain, publisherId } = message;
     const payload = Buffer.from(message.payload.subarray(0, BYTES_MAX)); // copied: the payload is transient
     const buffered = { topicName, payload, payloadBytes: message.payload.length, qos, retain, publisherId, atMs };
-    this.#buffered.push({
-      number: this.#number,
-      message: { ...buffered, properties: withoutCorrelationData(properties) },
-    });
-    this.#bytes += payload.length;
+    const recent = { ...buffered, properties: propertiesWithin(message.properties, BYTES_MAX) };
+    this.#buffered.push({ number: this.#number, message: recent });
+    this.#bytes += bytesOf(recent);
     while (this.#buffered.length > PER_SECOND_MAX || (this.#bytes > BYTES_MAX && this.#buffered.length > 1)) {
       const oldest = this.#buffered.shift();
       assert(oldest, 'a full buffer must have a message');
-      this.#bytes -= oldest.message.payload.length;
+      this.#bytes -= bytesOf(oldest.message);
     }
   }
 

@@ -1,11 +1,16 @@
 // The nodes and counters of the live topic tree.
 
 import type { Message } from '../protocol/message.js';
+import { propertyMemoryBytes } from '../protocol/outgoing-message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
 import { MessageRate } from './message-rate.js';
 
 /** Publishers counted individually per topic. Further publishers share one counter. */
 const PUBLISHERS_MAX = 16;
+/** The memory of a publisher's counter, without its client id. */
+const PUBLISHER_BYTES = 200;
+/** Properties that take more memory than this and than the value may take are omitted. */
+const PROPERTY_BYTES_MAX = 4096;
 
 /** The last message of a topic. */
 export interface LastMessage {
@@ -63,29 +68,30 @@ export class TopicCount {
   store(message: Message, { atMs, bytesMax }: { readonly atMs: number; readonly bytesMax: number }): number {
     const { payload, qos, retain, publisherId } = message;
     const { length: payloadBytes } = payload;
-    const before = this.#value.length;
+    const before = this.#storedBytes;
     this.#value = payload.toString('latin1', 0, Math.min(payloadBytes, bytesMax));
-    this.#last = {
-      payloadBytes,
-      qos,
-      retain,
-      publisherId,
-      atMs,
-      properties: withoutCorrelationData(message.properties),
-    };
-    return this.#value.length - before;
+    const properties = propertiesWithin(message.properties, bytesMax && Math.max(bytesMax, PROPERTY_BYTES_MAX));
+    this.#last = { payloadBytes, qos, retain, publisherId, atMs, properties };
+    return this.#storedBytes - before;
   }
 
-  count(publisherId: string, messages: number): void {
+  get #storedBytes(): number {
+    return this.#value.length + propertyMemoryBytes(this.#last?.properties);
+  }
+
+  /** Returns the bytes that a new counter takes. Without `hasRoom`, a new publisher gets the shared counter. */
+  count(publisherId: string, messages: number, hasRoom: boolean): number {
+    const before = this.publishers.length;
     // Cache the last publisher: most topics have only one, and publishers often send in bursts.
-    if (this.#publisher?.publisher !== publisherId) this.#publisher = this.#find(publisherId);
+    if (this.#publisher?.publisher !== publisherId) this.#publisher = this.#find(publisherId, hasRoom);
     this.#publisher.pending += messages;
+    return this.publishers.length === before ? 0 : PUBLISHER_BYTES + publisherId.length;
   }
 
-  #find(publisherId: string): PublisherCount {
-    const isFull = this.publishers.length >= PUBLISHERS_MAX;
+  #find(publisherId: string, hasRoom: boolean): PublisherCount {
+    const isFull = !hasRoom || this.publishers.length >= PUBLISHERS_MAX;
     const known = this.publishers.find(({ publisher }) => publisher === publisherId);
-    const found = known ?? (isFull ? this.publishers[PUBLISHERS_MAX] : undefined);
+    const found = known ?? (isFull ? this.publishers.find(({ publisher }) => publisher === undefined) : undefined);
     if (found !== undefined) return found;
     const added = new PublisherCount(isFull ? undefined : publisherId);
     this.publishers = [...this.publishers, added];
@@ -105,11 +111,17 @@ export class TopicCount {
   }
 }
 
-/** Removes the correlation data, which would keep the whole socket read buffer in memory. */
-export function withoutCorrelationData(properties: MessageProperties | undefined): MessageProperties | undefined {
-  if (properties?.correlationData === undefined) return properties;
-  const { correlationData: _, ...rest } = properties;
-  return rest;
+/**
+ * Returns the properties, unless they take more than `bytesMax`. Omits the correlation data, which would keep the whole
+ * socket read buffer in memory.
+ */
+export function propertiesWithin(
+  given: MessageProperties | undefined,
+  bytesMax: number,
+): MessageProperties | undefined {
+  if (given === undefined) return undefined;
+  const { correlationData: _, ...properties } = given;
+  return propertyMemoryBytes(properties) <= bytesMax ? properties : undefined;
 }
 
 /** Shared by all leaf nodes, which are the majority. */

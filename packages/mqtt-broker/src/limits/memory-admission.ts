@@ -24,7 +24,7 @@ export type MemoryRequest = keyof typeof REFUSED_FROM;
 
 /**
  * Only a `client` can repeat a refused request. A `bridge` forwards messages that their source has acknowledged. The
- * `broker` publishes what it has accepted earlier (wills, due delayed messages), and its reports on admitted clients.
+ * `broker` publishes what it has accepted earlier (due delayed messages), and its reports on admitted clients.
  */
 export type RequestOrigin = 'client' | 'bridge' | 'broker';
 

@@ -186,8 +186,8 @@ export interface OptionDocs {
   queuedMessagesMax: unknown;
   /**
    * Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the
-   * limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which are
-   * counted. Unless it is set, it is lower with less than 1,152 MiB of memory. Default: 268,435,456. Setting:
+   * limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which
+   * are counted. Unless it is set, it is lower with less than 1,152 MiB of memory. Default: 268,435,456. Setting:
    * `mqtt.limits.max_node_queued_size`.
    */
   queuedNodeBytesMax: unknown;
@@ -205,7 +205,8 @@ export interface OptionDocs {
   /** Maximum subscriptions per session. Default: 100,000. Setting: `mqtt.limits.max_subscriptions`. */
   subscriptionsMax: unknown;
   /**
-   * Maximum subscriptions on this node, not counting the first 1,000 of each session. Default: 1,000,000. Setting:
+   * Maximum subscriptions on this node, not counting the first 1,000 of each session. Unless it is set,
+   * subscriptions are also limited to a fifth of the memory. Default: 1,000,000. Setting:
    * `mqtt.limits.max_node_subscriptions`.
    */
   subscriptionsNodeMax: unknown;
@@ -226,6 +227,7 @@ export interface OptionDocs {
   retainedMessagesMax: unknown;
   /**
    * Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic.
+   * Unless it is set, new topics are also rejected once retained messages take half of the memory above 256 MiB.
    * Default: 1,073,741,824. Setting: `mqtt.limits.max_retained_size`.
    */
   retainedBytesMax: unknown;

@@ -477,7 +477,9 @@ export const SESSION_OPTIONS = {
    * is never affected.
    */
   subscriptionsNodeMax: {
-    description: 'Maximum subscriptions on this node, not counting the first 1,000 of each session.',
+    description:
+      'Maximum subscriptions on this node, not counting the first 1,000 of each session. Unless it is set, ' +
+      'subscriptions are also limited to a fifth of the memory.',
     setting: 'mqtt.limits.max_node_subscriptions',
     standard: 1_000_000,
     low: 0,
@@ -510,7 +512,8 @@ export const SESSION_OPTIONS = {
   /** Default 1 GiB, because retained messages are also held in memory. */
   retainedBytesMax: {
     description:
-      'Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic.',
+      'Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic. ' +
+      'Unless it is set, new topics are also rejected once retained messages take half of the memory above 256 MiB.',
     setting: 'mqtt.limits.max_retained_bytes',
     standard: GiB,
     low: 0,

@@ -86,7 +86,7 @@ describe('live topics', () => {
 
 it('topics beyond the limit are counted in their branches, with their publishers', async () => {
   const clock = new ManualClock();
-  const liveTopics = new LiveTopicCounters(clock);
+  const liveTopics = new LiveTopicCounters(clock, 32 * 2 ** 20);
   liveTopics.view();
   const publish = (topicName: string, payload: string) => {
     const message = { topicName, payload: Buffer.from(payload), qos: 0, retain: false, publisherId: 'sensor' } as const;
@@ -309,7 +309,7 @@ describe('a rate', () => {
 
 it('the flow omits idle publishers, and merges a fleet by prefix without hiding a flood', () => {
   const clock = new ManualClock();
-  const liveTopics = new LiveTopicCounters(clock);
+  const liveTopics = new LiveTopicCounters(clock, 32 * 2 ** 20);
   liveTopics.view();
   const publish = (publisherId: string) => {
     const message = { topicName: `plant/${publisherId}`, payload: Buffer.alloc(0), qos: 0, retain: false } as const;
@@ -339,7 +339,7 @@ it('the flow omits idle publishers, and merges a fleet by prefix without hiding 
 
 it('a newly opened topic takes the slot of a topic that is no longer watched', () => {
   const clock = new ManualClock();
-  const liveTopics = new LiveTopicCounters(clock);
+  const liveTopics = new LiveTopicCounters(clock, 32 * 2 ** 20);
   for (let i = 0; i < 8; i++) liveTopics.open(`topic/${i}`);
   expect(liveTopics.open('ninth')).toBeUndefined();
   clock.advance('4s');

@@ -48,19 +48,28 @@ it.each([1, 2])('Clean Start on node %d replaces a session with one of the same 
   await expect(cluster.connect(target, { ...device, clientId: 'new' })).rejects.toThrow('low on memory');
 });
 
-it.each(['high', 'critical'] as const)('at %s, bridges, wills and due delayed messages are retained', async (level) => {
-  const reader = await cluster.connect(broker, { clientId: 'reader' });
-  const device = await cluster.connect(broker, { clientId: 'device', will: { ...will('will'), retain: true } });
-  device.publish('due', 'due', { retain: true, terms: { delaySeconds: 1 } });
-  await cluster.pass(100);
-  cluster.memoryPressure.set(1, level);
-  const bridge = await cluster.connect(broker, durable('$bridge/cloud', { version: 5 }));
-  bridge.publish('in/new', 'bridged', { retain: true, qos: 1 });
-  device.publish('new', 'refused', { retain: true, qos: 1 });
-  await cluster.during(device.drop());
-  for (let i = 0; i < 10; i++) await cluster.pass(250);
-  cluster.memoryPressure.clear();
-  reader.subscribe('#');
-  await cluster.pass(100);
-  expect(reader.payloads.toSorted()).toEqual(['bridged', 'due', 'will']);
-});
+it.each(['high', 'critical'] as const)(
+  'at %s, bridges, due delayed messages and the will of a known topic are retained',
+  async (level) => {
+    const reader = await cluster.connect(broker, { clientId: 'reader' });
+    const device = await cluster.connect(broker, { clientId: 'device', will: { ...will('will'), retain: true } });
+    const stranger = await cluster.connect(broker, {
+      clientId: 'stranger',
+      will: { ...will('unknown'), topicName: 'unknown', retain: true },
+    });
+    device.publish('wills', 'online', { retain: true });
+    device.publish('due', 'due', { retain: true, terms: { delaySeconds: 1 } });
+    await cluster.pass(100);
+    cluster.memoryPressure.set(1, level);
+    const bridge = await cluster.connect(broker, durable('$bridge/cloud', { version: 5 }));
+    bridge.publish('in/new', 'bridged', { retain: true, qos: 1 });
+    device.publish('new', 'refused', { retain: true, qos: 1 });
+    await cluster.during(device.drop());
+    await cluster.during(stranger.drop());
+    for (let i = 0; i < 10; i++) await cluster.pass(250);
+    cluster.memoryPressure.clear();
+    reader.subscribe('#');
+    await cluster.pass(100);
+    expect(reader.payloads.toSorted()).toEqual(['bridged', 'due', 'will']);
+  },
+);

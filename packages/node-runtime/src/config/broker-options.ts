@@ -191,7 +191,8 @@ export const BROKER_OPTIONS = {
       standard: 1000000,
       low: 0,
       high: 9007199254740991,
-      sentence: 'Maximum subscriptions on this node, not counting the first 1,000 of each session.',
+      sentence:
+        'Maximum subscriptions on this node, not counting the first 1,000 of each session. Unless it is set, subscriptions are also limited to a fifth of the memory.',
     },
     max_topic_levels: {
       standard: 256,
@@ -216,7 +217,7 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic.',
+        'Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic. Unless it is set, new topics are also rejected once retained messages take half of the memory above 256 MiB.',
     },
     retained_max_age_seconds: {
       standard: 0,

@@ -32,12 +32,14 @@ export const CHANGEABLE_SETTINGS: readonly string[] = Object.values<OptionFacts>
   ({ setting, appliesOnReload }) => (setting !== undefined && appliesOnReload ? [setting] : []),
 );
 
-/** Settings whose defaults adapt to the node's memory (limits/payload-limits.ts). */
+/** Settings whose defaults adapt to the node's memory (limits/payload-limits.ts, limits/memory-shares.ts). */
 const ADAPTIVE_SETTINGS: readonly string[] = [
   CONNECTION_OPTIONS.packetNodeBytesMax.setting,
   SESSION_OPTIONS.queuedNodeBytesMax.setting,
   SESSION_OPTIONS.queuedBytesMax.setting,
   SESSION_OPTIONS.queuedMessagesMax.setting,
+  SESSION_OPTIONS.subscriptionsNodeMax.setting,
+  SESSION_OPTIONS.retainedBytesMax.setting,
 ];
 
 /**

@@ -1,6 +1,7 @@
 // The options of the session engine. Numeric and enumerated options are described in limits/option-tables.ts.
 
 import { inRange } from '@robustmq/stdx/option-ranges';
+import { type MemoryShares, memorySharesOf } from '../../limits/memory-shares.js';
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../../limits/option-tables.js';
 import type { Warn } from '../../protocol/config-entry-parser.js';
 import { MqttError } from '../../protocol/errors.js';
@@ -70,6 +71,8 @@ export type ResolvedEngineOptions = Readonly<
   readonly shareGroups: readonly QueueEntry[];
   readonly storageRules: readonly StorageRule[];
   readonly streams: readonly ResolvedStreamPolicy[];
+  /** @internal */
+  readonly memoryShares: MemoryShares;
 };
 
 const DEFAULTS = {
@@ -113,6 +116,7 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
   for (const warning of orderWarnings) warn?.(warning);
   return {
     ...resolved,
+    memoryShares: memorySharesOf(Number.POSITIVE_INFINITY), // startBroker() knows the memory
     tenant,
     shareGroups,
     streams: withDeadLetterStream(streamPolicies, shareGroups),

@@ -11,7 +11,12 @@ export class Qos2SessionTracker {
 
   /** Called when a QoS 2 handshake starts or advances, in either direction. */
   begin(session: Session): void {
-    if (session.durable !== undefined) this.#sessions.add(session);
+    if (session.durable !== undefined) this.add(session);
+  }
+
+  /** Tracks even a clean session, so that its inbound packets are counted. It is in no snapshot. */
+  add(session: Session): void {
+    this.#sessions.add(session);
   }
 
   /** Yields the sessions that may have QoS 2 packets in flight. Sessions may be added during iteration. */

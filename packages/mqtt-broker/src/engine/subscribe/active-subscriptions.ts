@@ -20,7 +20,6 @@ import type { ExclusiveSubscriptionLocks } from '../../cluster/exclusive-subscri
 import { type FilterAnnouncer, KNOWN_BY_ALL, type MigrationKnowledge } from '../../cluster/filter-announcer.js';
 import type { FilterKind } from '../../cluster/peer-routing-table.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
-import { SESSION_OPTIONS } from '../../limits/option-tables.js';
 import type { SubscriptionRequest } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import { movesWithTime } from '../../protocol/replay-position-parser.js';
@@ -40,6 +39,7 @@ import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 import { inheritGrants, isInherited } from './inherited-grants.js';
 import type { PendingStarts, StartOutcome } from './pending-starts.js';
 import { SUBACK_MS_MAX, withSubackTimeout } from './suback-timeout.js';
+import { OWN_SUBSCRIPTIONS, SubscriptionLimits } from './subscription-limits.js';
 
 interface ActiveSubscriptionsDeps {
   readonly options: ResolvedEngineOptions;
@@ -79,14 +79,9 @@ interface Withdrawal {
   readonly isHeldElsewhere: boolean;
 }
 
-/** Subscriptions that each session may have regardless of the node-wide limit. */
-const OWN_SUBSCRIPTIONS = 1000;
-assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'the session limit must be higher');
-
 export class ActiveSubscriptions {
   readonly #deps: ActiveSubscriptionsDeps;
-  /** Number of subscriptions above OWN_SUBSCRIPTIONS, summed over all sessions. */
-  #beyondOwn = 0;
+  readonly limits: SubscriptionLimits;
   #hasReplacedFilters = false;
   /** The local session that holds each exclusive filter. */
   readonly #exclusive = new Map<string, Session>();
@@ -100,24 +95,10 @@ export class ActiveSubscriptions {
 
   constructor(deps: ActiveSubscriptionsDeps) {
     this.#deps = deps;
+    this.limits = new SubscriptionLimits(deps);
   }
 
   // Adding a subscription.
-
-  /**
-   * Returns whether the session has reached a subscription limit, and reports that. The node-wide limit does not affect
-   * sessions with few subscriptions.
-   */
-  isFull({ clientId, subscriptionCount: held }: Session): boolean {
-    const { subscriptionsMax, subscriptionsNodeMax } = this.#deps.options;
-    if (held >= subscriptionsMax) {
-      this.#deps.limitReporter.report('subscriptions', { clientId, held, bound: subscriptionsMax });
-      return true;
-    }
-    if (held < OWN_SUBSCRIPTIONS || this.#beyondOwn < subscriptionsNodeMax) return false;
-    this.#deps.limitReporter.report('node_subscriptions', { clientId, held, bound: subscriptionsNodeMax });
-    return true;
-  }
 
   /**
    * Adds a subscription, or replaces the previous one to its filter. It is active or pending when this returns.
@@ -149,7 +130,7 @@ export class ActiveSubscriptions {
     const kindBefore = before && this.#kindOf(session, before);
     session.hold({ record, target });
     if (record.requestedFilter !== undefined) this.#hasReplacedFilters = true;
-    if (before === undefined && session.subscriptionCount > OWN_SUBSCRIPTIONS) this.#beyondOwn++;
+    if (before === undefined) this.limits.added(session, record.topicFilter);
 
     if (target.kind === 'replay') {
       // A client that declines retained messages with Retain Handling gets no history either.
@@ -298,8 +279,7 @@ export class ActiveSubscriptions {
     if (held === undefined) return false;
     session.drop(topicFilter);
     this.endSuspension(session, topicFilter);
-    if (session.subscriptionCount >= OWN_SUBSCRIPTIONS) this.#beyondOwn--;
-    assert(this.#beyondOwn >= 0, 'a subscription must be withdrawn only once');
+    this.limits.removed(session, topicFilter);
     const { target } = held;
     if (target.kind === 'shared') {
       assert(this.#deps.index.removeShared(target, session), 'an active subscription must be in the index');

@@ -28,7 +28,7 @@ const EARLIER_MAX = 8;
 interface SubscriptionGranterDeps {
   readonly options: ResolvedEngineOptions;
   readonly limitReporter: LimitViolationReporter;
-  readonly subscriptions: Pick<ActiveSubscriptions, 'isFull' | 'isHeldByAnother'>;
+  readonly subscriptions: Pick<ActiveSubscriptions, 'limits' | 'isHeldByAnother'>;
   readonly retained: Pick<RetainedStore, 'mayMatch'>;
   readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
   readonly remoteWorkers: Pick<RemoteWorkers, 'admit'>;
@@ -80,7 +80,8 @@ export class SubscriptionGranter {
       return target;
     }
     const before = session.subscriptionTo(topicFilter);
-    const refusal = this.#refusalOf(session, target, before) ?? this.#deps.remoteWorkers.admit(session, target);
+    const refusal =
+      this.#refusalOf(session, { topicFilter, target }, before) ?? this.#deps.remoteWorkers.admit(session, target);
     if (refusal !== undefined) return refusal;
     const qos =
       target.kind === 'shared' ? this.#deps.queues.grantedQoS(target, session.clientId, request.qos) : request.qos;
@@ -90,7 +91,11 @@ export class SubscriptionGranter {
     return { before, record, target, getsRetained };
   }
 
-  #refusalOf(session: Session, target: SubscriptionTarget, before?: ActiveSubscription): Refused | undefined {
+  #refusalOf(
+    session: Session,
+    { topicFilter, target }: { readonly topicFilter: string; readonly target: SubscriptionTarget },
+    before?: ActiveSubscription,
+  ): Refused | undefined {
     const why =
       target.kind === 'replay' && before === undefined ? this.#deps.replays.whyInvalid(session, target) : undefined;
     if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
@@ -102,7 +107,8 @@ export class SubscriptionGranter {
         reasonCode: ReasonCode.implementationSpecificError,
         why: `unsubscribe from ${shortText(otherForm)} first`,
       };
-    if (before === undefined && this.#deps.subscriptions.isFull(session)) return refused(ReasonCode.quotaExceeded);
+    if (before === undefined && !this.#deps.subscriptions.limits.admits(session, topicFilter))
+      return refused(ReasonCode.quotaExceeded);
     const { clientId, lifetime, subscriptionCount, link } = session;
     const isNew = before === undefined && subscriptionCount >= (link?.replacedSubscriptions ?? 0);
     const kind = lifetime === 'durable' ? 'persistent subscription' : 'clean subscription';

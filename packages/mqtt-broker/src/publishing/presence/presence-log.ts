@@ -11,6 +11,8 @@ import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { encodeEvent, type PresenceEvent } from './presence-event.js';
 
 export interface PresenceLogDeps {
+  /** For the events that wait for storage. Each takes about 170 bytes. */
+  readonly bytesMax: number;
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly tenant: string;
@@ -26,8 +28,6 @@ export interface Batch {
 
 export const RETRY_MS = 1000;
 const BATCH_BYTES = 256 * 1024;
-/** 64 MiB, or about 400,000 events. */
-const BATCHES_MAX = 256;
 /** Bounds the log while nothing is published, because the oldest broker has presence turned off. */
 const RETENTION_BYTES = 1024 ** 3;
 
@@ -50,7 +50,7 @@ export class PresenceLog {
 
   /** Whether so many events wait for storage that no further connection should be reported. */
   get isFull(): boolean {
-    return this.#queue.length >= BATCHES_MAX;
+    return this.#queue.length * BATCH_BYTES >= this.#deps.bytesMax;
   }
 
   append(event: PresenceEvent): Batch {

@@ -12,6 +12,7 @@ import { retryUntilAborted } from '@robustmq/stdx/retry';
 import type { ShardDescription, ShardStorage } from '@robustmq/storage-adapter';
 import { PRESENCE } from '../../access/reserved-topics.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
+import type { MemoryShares } from '../../limits/memory-shares.js';
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
 import type { Uptime } from '../../storage/uptime/uptime.js';
@@ -22,7 +23,12 @@ import { PresencePublisher } from './presence-publisher.js';
 import { PresenceReporter, SLICE } from './presence-reporter.js';
 
 export interface PresenceDeps {
-  readonly options: { readonly tenant: string; readonly presence: boolean; readonly presenceExpirySeconds: number };
+  readonly options: {
+    readonly tenant: string;
+    readonly presence: boolean;
+    readonly presenceExpirySeconds: number;
+    readonly memoryShares: Pick<MemoryShares, 'unstoredBytes'>;
+  };
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -59,7 +65,8 @@ export class Presence {
     this.#deps = deps;
     this.#warnings = new RateLimitedLog(clock, logger, { level: 'warn' });
     const { signal } = this.#closed;
-    const log = new PresenceLog({ storage, clock, tenant: options.tenant, signal, onError: this.#onError });
+    const bytesMax = options.memoryShares.unstoredBytes;
+    const log = new PresenceLog({ storage, clock, bytesMax, tenant: options.tenant, signal, onError: this.#onError });
     const onOverflow = () =>
       this.#warnings.log(
         {},

@@ -6,7 +6,7 @@ import { clientKind } from '../../access/client-kinds.js';
 import { isOutboundDeadLetter } from '../../protocol/dead-letter-format.js';
 import type { PendingPublish } from './pending-publish.js';
 
-const DELAYED_PRODUCER = /^mqtt\/[^/]+\/delayed\//;
+export const isDelayedProducer = (producerId: string): boolean => /^mqtt\/[^/]+\/delayed\//.test(producerId);
 
 export const delayedProducerId = (tenant: string, key: string): string => `mqtt/${tenant}/delayed/${key}`;
 
@@ -18,4 +18,4 @@ const replacesStored = ({ producerId, message }: PendingPublish): boolean =>
   producerId === undefined
     ? clientKind(message.publisherId).publishesDeadLetters &&
       isOutboundDeadLetter(message.topicName, message.properties?.userProperties ?? [])
-    : DELAYED_PRODUCER.test(producerId);
+    : isDelayedProducer(producerId);

@@ -14,6 +14,7 @@ it.each([
   const wills = new WillPublisher({
     clock: new ManualClock(),
     logger: nullLogger,
+    waitingBytesMax: 2 ** 26,
     publishPath: { publishWill: () => Promise.reject(error) },
     permissions: { mayPublish: () => 'allow' },
     shards: { streams: {} },

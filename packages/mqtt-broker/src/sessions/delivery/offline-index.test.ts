@@ -41,7 +41,7 @@ it('Unneeded offsets are dropped in time slices, and offsets recorded meanwhile 
       setImmediate(fire);
     },
   };
-  const places: OfflineIndex = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, 1);
+  const places: OfflineIndex = new OfflineIndex({ clock: clock as Clock, logger: nullLogger, bytesMax: 2 ** 26 }, 1);
   places.record([wide], { shard: 0, offset: 7 });
   await places.dropUnneeded();
   expect(asked).toBe(1000);
@@ -61,7 +61,7 @@ it('Offsets beyond the capacity are thinned out in time slices', async () => {
       setImmediate(fire);
     },
   };
-  const places = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, 1);
+  const places = new OfflineIndex({ clock: clock as Clock, logger: nullLogger, bytesMax: 2 ** 26 }, 1);
   places.record(
     Array.from({ length: 50 }, () => new ManyPlaces()),
     { shard: 0, offset: 1 },
@@ -72,7 +72,7 @@ it('Offsets beyond the capacity are thinned out in time slices', async () => {
 });
 
 it('A reader created before a scan waits for that scan, and not for the next one', () => {
-  const deps = { clock: systemClock, logger: nullLogger };
+  const deps = { clock: systemClock, logger: nullLogger, bytesMax: 2 ** 26 };
   const places = new OfflineIndex(deps, 1);
   const reader = places.of(() => []);
   const waits = (search: number) => [

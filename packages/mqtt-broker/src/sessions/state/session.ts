@@ -143,6 +143,8 @@ export class Session implements Consumer {
   #unsaved: Map<number, SubscriptionRecord | undefined> | undefined;
   /** Number of subscriptions at QoS 0. */
   subscriptionsAtQoS0 = 0;
+  /** The memory of the subscriptions, which subscription-limits.ts counts. */
+  subscriptionBytes = 0;
   #lastNumber = -1;
   /** Free numbers of ended subscriptions. Computed only once numbers are reused. */
   #freeNumbers: number[] | undefined;

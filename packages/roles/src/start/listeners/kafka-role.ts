@@ -76,6 +76,7 @@ export async function startKafkaRole(
     {
       listeners,
       limits: { connectionsMax: kafka.max_connections },
+      memoryLimitBytes: node.memory?.limitBytes,
       node: config.node_id,
       rpc: formatAddress(advertisedGrpcAddress(config, grpcPort)),
       advertise: { tcp: kafka.advertise, tls: kafka.tls.advertise },

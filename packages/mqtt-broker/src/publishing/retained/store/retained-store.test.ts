@@ -24,7 +24,13 @@ const open = (own: ShardStorage = storage) =>
     storage: own,
     clock,
     logger: nullLogger,
-    options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000, retainedAgeSecondsMax: 0 },
+    options: {
+      tenant: 'default',
+      retainedMessagesMax: 10,
+      retainedBytesMax: 10_000,
+      retainedAgeSecondsMax: 0,
+      memoryShares: { retainedBytes: 1e6 },
+    },
     limitReporter: new LimitViolationReporter(clock, nullLogger),
     losses: { messagesLost: () => {} },
   });

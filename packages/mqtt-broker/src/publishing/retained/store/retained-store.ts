@@ -28,6 +28,7 @@ import { isAlarm, PRESENCE } from '../../../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../../../cluster/retained-write-barrier.js';
 import type { BackpressureGate } from '../../../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../../../limits/limit-violation-reporter.js';
+import type { MemoryShares } from '../../../limits/memory-shares.js';
 import type { Message } from '../../../protocol/message.js';
 import type { QoS } from '../../../protocol/packets.js';
 import { isTight } from '../../../protocol/publish-frame.js';
@@ -51,6 +52,8 @@ import { UnappliedPeerChanges } from './unapplied-peer-changes.js';
 
 /** Memory that an unshared topic level uses in the trie, in bytes. */
 const LEVEL_BYTES = 64;
+/** Memory that a message uses beyond sizeOf(): its Buffer, its allocation and the last node of its topic. */
+const ENTRY_BYTES = 640;
 
 /** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;
@@ -94,6 +97,7 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
     readonly retainedMessagesMax: number;
     readonly retainedBytesMax: number;
     readonly retainedAgeSecondsMax: number;
+    readonly memoryShares: Pick<MemoryShares, 'retainedBytes'>;
     readonly presence?: boolean;
   };
   readonly limitReporter: LimitViolationReporter;
@@ -247,25 +251,31 @@ export class RetainedStore {
 
   get isPresenceOverLimit(): boolean {
     const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
-    return this.#presence.size > retainedMessagesMax || this.#presence.bytes > retainedBytesMax;
+    const { size, bytes } = this.#presence;
+    return size > retainedMessagesMax || bytes > retainedBytesMax || this.#exceedsShare(size, bytes);
+  }
+
+  #exceedsShare(size: number, bytes: number): boolean {
+    return bytes + size * ENTRY_BYTES > this.#deps.options.memoryShares.retainedBytes;
   }
 
   /**
    * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal or
    * a small update always fits. So does a presence entry, because a failed node's clients are known only by their entries.
    *
-   * `isDeferred`: it is a will or a delayed message.
+   * The share of the memory limits only new topics, so that a store that was filled with more memory stays current.
+   *
+   * `wasAdmitted`: the memory alarm has already admitted the message, as a delayed message.
    */
-  admits(message: Message, { isDeferred = false } = {}): boolean {
+  admits(message: Message, { wasAdmitted = false } = {}): boolean {
     const { retainedMessagesMax, retainedBytesMax, presence } = this.#deps.options;
     if (message.payload.length === 0) return true;
     const isLocal = message.publisherId === '';
     const isPresence = isLocal && presence === true && message.topicName.startsWith(PRESENCE);
-    const isFromBroker = isDeferred || isPresence || (isLocal && isAlarm(message.topicName));
+    const isFromBroker = wasAdmitted || isPresence || (isLocal && isAlarm(message.topicName));
     const replaced = this.#writesByTopic.get(message.topicName)?.last.retained ?? this.#trie.get(message.topicName);
     const size = this.size - this.#presence.size;
     const bytes = this.#bytes - this.#presence.bytes;
-    const isAtCountLimit = size >= retainedMessagesMax && replaced === undefined;
     const freed =
       replaced === undefined || this.#memoryOnlyTopics.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
     const growth = sizeOf(message.topicName, message.payload) - freed;
@@ -278,7 +288,8 @@ export class RetainedStore {
       this.refused++;
       return false;
     }
-    if (isPresence || (!isAtCountLimit && bytes + growth <= retainedBytesMax)) return true;
+    const hasRoom = replaced !== undefined || (size < retainedMessagesMax && !this.#exceedsShare(size, bytes));
+    if (isPresence || (hasRoom && bytes + growth <= retainedBytesMax)) return true;
     this.#sweep.expedite();
     this.refused++;
     this.#deps.limitReporter.report('retained', {
@@ -288,7 +299,7 @@ export class RetainedStore {
       messages: size,
       messagesMax: retainedMessagesMax,
       retainedBytes: bytes,
-      bytesMax: retainedBytesMax,
+      bytesMax: Math.min(retainedBytesMax, this.#deps.options.memoryShares.retainedBytes),
     });
     return false;
   }
