@@ -1,47 +1,44 @@
-import { assert } from '@robustmq/stdx/assert';
 import type { DelayedEntry } from './delayed-store.js';
 
 /**
  * Holds delayed messages that failed to publish. Also holds later due messages on the same topics, so that they do not
- * overtake the failed ones [MQTT-4.6.0-5]. Other topics are not blocked. Bounded by the store's limits.
+ * overtake the failed ones [MQTT-4.6.0-5]. Other topics are not blocked. All are retried together, so that an outage
+ * does not change the order between its topics. Bounded by the store's limits.
  */
 export class TopicRetryQueue {
-  /** Keyed by topic hash, so topics with the same hash block each other. */
-  readonly #held = new Map<number, { readonly untilMs: number; readonly entries: DelayedEntry[] }>();
+  /** Topics with the same hash block each other. */
+  readonly #topicHashes = new Set<number>();
+  readonly #entries: DelayedEntry[] = [];
+  #nextAtMs = Number.POSITIVE_INFINITY;
 
   get isEmpty(): boolean {
-    return this.#held.size === 0;
+    return this.#entries.length === 0;
   }
 
-  /** The earliest retry time, on the clock used for hold(). */
+  /** The retry time, on the clock used for hold(). */
   get nextAtMs(): number {
-    let nextAtMs = Number.POSITIVE_INFINITY;
-    for (const { untilMs } of this.#held.values()) nextAtMs = Math.min(nextAtMs, untilMs);
-    return nextAtMs;
+    return this.#nextAtMs;
   }
 
-  /** Blocks the entry's topic until `untilMs`. */
+  /** Blocks the entry's topic, at most until `untilMs`. */
   hold(entry: DelayedEntry, untilMs: number): void {
-    if (this.takes(entry)) return;
-    this.#held.set(entry.topicHash, { untilMs, entries: [entry] });
+    this.#topicHashes.add(entry.topicHash);
+    this.#entries.push(entry);
+    this.#nextAtMs = Math.min(this.#nextAtMs, untilMs);
   }
 
   /** Queues the entry if its topic is blocked, and returns whether it did. */
   takes(entry: DelayedEntry): boolean {
-    const held = this.#held.get(entry.topicHash);
-    held?.entries.push(entry);
-    return held !== undefined;
+    const isBlocked = this.#topicHashes.has(entry.topicHash);
+    if (isBlocked) this.#entries.push(entry);
+    return isBlocked;
   }
 
-  /** Removes and returns the entries whose retry time has passed, in no particular order. */
+  /** Removes and returns the entries if their retry time has passed, in no particular order. */
   release(nowMs: number): readonly DelayedEntry[] {
-    const released: DelayedEntry[] = [];
-    for (const [topicHash, { untilMs, entries }] of this.#held) {
-      if (untilMs > nowMs) continue;
-      assert(entries.length > 0, 'a blocked topic must have a message');
-      this.#held.delete(topicHash);
-      for (const entry of entries) released.push(entry);
-    }
-    return released;
+    if (this.#nextAtMs > nowMs) return [];
+    this.#nextAtMs = Number.POSITIVE_INFINITY;
+    this.#topicHashes.clear();
+    return this.#entries.splice(0);
   }
 }
