@@ -63,7 +63,10 @@ export function negotiateConnack(
             ...(limits.maximumQoS === 2 ? {} : { maximumQoS: limits.maximumQoS }), // [MQTT-3.2.2-9]
             ...(connect.clientId === clientId ? {} : { assignedClientIdentifier: clientId }),
             maximumPacketSize: Math.min(limits.packetBytesMax, ANNOUNCED_PACKET_BYTES_MAX),
-            ...(limits.topicAliasMaximum === 0 ? {} : { topicAliasMaximum: limits.topicAliasMaximum }),
+            // Paho for Java resumes a session with the aliases of its previous connection, and can then never publish again.
+            ...(limits.topicAliasMaximum === 0 || !connect.cleanStart
+              ? {}
+              : { topicAliasMaximum: limits.topicAliasMaximum }),
           },
   };
 }

@@ -369,6 +369,17 @@ describe('Topic aliases', () => {
     expect((await stranger.receive('disconnect')).reasonCode).toBe(ReasonCode.topicAliasInvalid);
   });
 
+  it('are not offered to a client that may resend packets, but still accepted from it', async () => {
+    await using broker = await start();
+    const client = await broker.connect({ clientId: 'meter', cleanStart: false });
+    expect(client.connack.properties?.topicAliasMaximum).toBeUndefined();
+    await client.subscribe('t');
+    for (const topicName of ['t', '']) {
+      client.publish({ topicName, payload: `to "${topicName}"`, properties: { topicAlias: 8 } });
+      expect(String((await client.receive('publish')).payload)).toBe(`to "${topicName}"`);
+    }
+  });
+
   it('of an earlier connection are rejected with the setting that prevents them', async () => {
     await using broker = await start();
     const client = await broker.connect();
