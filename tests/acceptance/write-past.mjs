@@ -110,5 +110,5 @@ async function importMosquitto(root) {
   mosquitto.kill(); // it saves mosquitto.db when it stops
   await once(mosquitto, 'exit');
   const targets = ['--config', join(root, 'robust-server.toml'), '--data-path', join(root, '1')];
-  execFileSync(launcher, ['import', configuration, ...targets]);
+  execFileSync(launcher, ['import', configuration, ...targets, '--accept', 'persistent_client_expiration']);
 }

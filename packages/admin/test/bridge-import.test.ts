@@ -22,8 +22,11 @@ it('import converts all bridges although a variable is already set for one of th
   const file = join(directory, 'mosquitto.conf');
   await writeFile(file, ['a', 'b'].map((name) => `connection ${name}\naddress example.org\ntopic # out 0\n`).join(''));
   const paths = ['--config', join(directory, 'new.toml'), '--data-path', join(directory, 'data')];
-  const { lines } = await runCommand(['import', file, ...paths, '--dry-run', '--json'], {
-    variables: { ROBUSTMQ_BRIDGES__A__MAX_QOS: '0' },
-  }).finally(() => rm(directory, { recursive: true }));
+  const { lines } = await runCommand(
+    ['import', file, ...paths, '--accept', 'persistent_client_expiration', '--dry-run', '--json'],
+    {
+      variables: { ROBUSTMQ_BRIDGES__A__MAX_QOS: '0' },
+    },
+  ).finally(() => rm(directory, { recursive: true }));
   expect(JSON.parse(lines.join('')).imported).toEqual(expect.arrayContaining(['bridge a', 'bridge b']));
 });

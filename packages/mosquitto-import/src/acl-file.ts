@@ -31,7 +31,7 @@ export function translateAclFile(text: string, context: AclContext): Permission[
   const patterns: Permission[] = [];
   let username = '';
   for (const [index, written] of text.split('\n').entries()) {
-    const source = { file, number: index + 1 };
+    const source = { file, number: index + 1, text: written };
     const [keyword, rest] = splitWord(written);
     if (keyword === '' || keyword.startsWith('#')) continue;
     if (keyword === 'user' && rest !== '') {

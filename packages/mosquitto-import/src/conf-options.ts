@@ -129,8 +129,9 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['retry_interval', 'store_clean_interval', 'max_log_entries'], 'Mosquitto ignores it too'],
 ];
 
-/** The unsupported options that forbid something to clients. Without them, the import is more open than its source. */
-export const UNENFORCED_RESTRICTIONS: ReadonlySet<string> = new Set([
+/** The unsupported options without which the import is more open than its source, or queues fewer messages. */
+export const NEEDING_ACCEPTANCE: ReadonlySet<string> = new Set([
+  'queue_qos0_messages',
   'allow_zero_length_clientid',
   'retain_available',
   'max_qos',

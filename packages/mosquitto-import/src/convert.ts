@@ -91,11 +91,18 @@ function convertExpiry(line: MosquittoLine | undefined, { settings, report }: Co
   const [, count, unit = ''] = /^(\d+)([a-z])$/.exec(wordOf(line) ?? '') ?? [];
   const seconds = Number(count) * (SECONDS[unit] ?? Number.NaN);
   if (line === undefined)
-    report.add('differs', 'offline sessions expire after 7 days (mqtt.limits.session_expiry_max)');
+    // Without Mosquitto's limit on each queue, one abandoned session that never expired would fill the disk.
+    report.requireAcceptance(
+      'persistent_client_expiration',
+      'without this option Mosquitto keeps offline sessions and their queues forever, and RobustMQ keeps them for 7 days. For another time, set it in mosquitto.conf, for example to 90d',
+      undefined,
+    );
   else if (seconds > 0) settings.set('mqtt.limits.session_expiry_max_seconds', Math.min(seconds, 2 ** 32 - 1));
   else report.add('errors', `${line.option} must be a number followed by h, d, w, m or y`, line);
-  if (seconds > 7 * DAY)
-    report.add('differs', 'queued messages expire after journal.retention, by default 7 days', line);
+  if (seconds > 7 * DAY) {
+    settings.set('journal.retention_ms', Math.min(seconds, 2 ** 32 - 1) * 1000);
+    report.add('differs', 'a queue is limited by this time (journal.retention) and by the disk, not by a count', line);
+  }
 }
 
 function findDatabase(conf: MosquittoConf, { files, report }: Conversion): string | undefined {

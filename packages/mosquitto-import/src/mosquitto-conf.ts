@@ -4,9 +4,9 @@ import type { MosquittoLine } from './bridges/convert-mosquitto-bridges.js';
 import {
   BOOLEAN_OPTIONS,
   LISTENER_OPTIONS,
+  NEEDING_ACCEPTANCE,
   SECURITY_OPTIONS,
   SERVER_OPTIONS,
-  UNENFORCED_RESTRICTIONS,
   UNSUPPORTED_OPTIONS,
 } from './conf-options.js';
 import type { Conversion } from './conversion.js';
@@ -192,7 +192,7 @@ class ConfParser {
     }
     if (known.equivalent?.test(wordOf(line) ?? '')) return;
     const subject = /^log_|^connection_messages/.test(option) ? 'log options' : option;
-    if (UNENFORCED_RESTRICTIONS.has(option)) this.#report.requireAcceptance(option, known.instead, line);
+    if (NEEDING_ACCEPTANCE.has(option)) this.#report.requireAcceptance(option, known.instead, line);
     else this.#report.add('skipped', `${subject}: ${known.instead}`, line);
   }
 }

@@ -24,7 +24,7 @@ function effectiveLines(text: string, file: string, report: Report): string[] {
   const byIdentity = new Map<string, string>();
   for (const [index, line] of text.split('\n').entries()) {
     if (line.trim() === '' || line.trim().startsWith('#')) continue;
-    const source = { file, number: index + 1 };
+    const source = { file, number: index + 1, text: line };
     const fields = line.split(':').filter((field) => field !== '');
     const [identity = '', key = '', rest = ''] = fields.map((field) => field.trim());
     const entry = `${identity}:${key.toLowerCase()}\n`;

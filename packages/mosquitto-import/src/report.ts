@@ -4,6 +4,8 @@
 export interface Source {
   readonly file: string | undefined;
   readonly number: number;
+  /** The line itself, in which an error names an invisible character. It is never printed. */
+  readonly text?: string | undefined;
 }
 
 const LABELS = { imported: 'imported', differs: 'differs', skipped: 'not imported', errors: 'error' } as const;
@@ -30,7 +32,7 @@ export class Report {
     return this.#accepted.has(option);
   }
 
-  /** Adds a difference in what clients may do. It stops the import unless the operator accepts it. */
+  /** Adds a difference in what clients may do or receive. It stops the import unless the operator accepts it. */
   requireAcceptance(option: string, text: string, source: Source | undefined): void {
     if (this.isAccepted(option)) this.add('differs', `${option}: ${text}`, source);
     else this.add('errors', `${option}: ${text}. To import anyway, add --accept ${option}`, source);
@@ -41,7 +43,8 @@ export class Report {
     this.add('errors', `${text}. Add --mosquitto-version 2.0 or --mosquitto-version 2.1`, source);
   }
 
-  add(section: Section, text: string, source?: Source): void {
+  add(section: Section, given: string, source?: Source): void {
+    const text = section === 'errors' ? given + invisibleIn(source?.text ?? '') : given;
     const key = JSON.stringify([section, source?.file, text]);
     const finding = this.#findings.get(key) ?? { section, file: source?.file, text, numbers: new Set() };
     if (source !== undefined) finding.numbers.add(source.number);
@@ -65,6 +68,17 @@ export const labelled = (label: string, lines: readonly string[]): string[] =>
 
 export const counted = (count: number, noun: string): string =>
   `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
+
+/** Control and format characters, and all white space but that of ASCII. */
+const INVISIBLE = /(?![ \t\r])[\p{Cc}\p{Cf}\p{Z}]/u;
+
+/** Returns a remark about the first character that an editor may not show, or an empty string. */
+function invisibleIn(line: string): string {
+  const found = INVISIBLE.exec(line);
+  if (found === null) return '';
+  const code = found[0].codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0');
+  return ` (column ${found.index + 1} has the invisible character U+${code})`;
+}
 
 function listOf(numbers: ReadonlySet<number>): string {
   const shown = [...numbers].sort((a, b) => a - b).slice(0, LINE_NUMBERS_MAX);

@@ -13,7 +13,7 @@ export function readPasswordFile(text: string, file: string, report: Report): Us
   const users = new Map<string, User>();
   const ambiguous = new Set<string>();
   for (const [index, line] of text.split('\n').entries()) {
-    const source = { file, number: index + 1 };
+    const source = { file, number: index + 1, text: line };
     if (line.startsWith('#') || line.trim() === '') continue;
     const [username = '', hash = ''] = line.split(':', 2).map((field) => field.replace(/^[ \t]+|[ \t\r]+$/g, ''));
     if (username === '' || !hash.startsWith('$')) {

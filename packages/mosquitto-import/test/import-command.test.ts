@@ -547,3 +547,34 @@ it.each([
   expect(config.bridges['a']?.clean_session).toBe(isClean);
   expect(output.includes('inbound messages can be missed')).toBe(isClean === true);
 });
+
+describe('queues', () => {
+  it.each([
+    ['', 'persistent_client_expiration'],
+    ['persistent_client_expiration 1d\nqueue_qos0_messages true', 'queue_qos0_messages'],
+  ])('that would hold less than with %j need --accept %s', async (conf, option) => {
+    using fixture = fixtureOf(conf);
+    fixture.alwaysAccepted = [];
+    await expect(fixture.run({ dryRun: true })).rejects.toThrow(`--accept ${option}`);
+    await fixture.run({ dryRun: true, accept: [option] });
+    expect(fixture.output).toContain(`${option}: `);
+  });
+
+  it.each([
+    ['1d', 7],
+    ['1y', 365],
+  ])('of sessions that last %s keep their messages for %i days', async (expiration, days) => {
+    using fixture = fixtureOf(`persistent_client_expiration ${expiration}`);
+    fixture.alwaysAccepted = [];
+    expect((await fixture.import()).config.journal.retention_ms).toBe(days * 86_400_000);
+  });
+});
+
+it.each([
+  ['acl', 'topic\u00a0read a', 'column 6 has the invisible character U+00A0'],
+  ['acl', '\u001b[32muser ann', 'column 1 has the invisible character U+001B'],
+  ['mosquitto.conf', 'allow_anonymous\u200b true', 'column 16 has the invisible character U+200B'],
+])('An error in %s names the invisible character of %j', async (file, line, remark) => {
+  using fixture = fixtureOf(`${USERS}\nacl_file DIR/acl`, { [file]: file === 'acl' ? line : `${line}\nlistener 1883` });
+  await expect(fixture.run({ dryRun: true })).rejects.toThrow(remark);
+});

@@ -34,6 +34,7 @@ export class ImportFixture implements Disposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'robustmq-import-test-'));
   /** What the last import printed, with paths relative to the directory. */
   output = '';
+  alwaysAccepted: readonly string[] = ['persistent_client_expiration'];
   portsInUse: readonly number[] = [];
 
   /** `DIR` in a text stands for the directory. */
@@ -58,7 +59,7 @@ export class ImportFixture implements Disposable {
       this.output += `${line.replaceAll(`${this.directory}/`, '')}\n`;
     };
     await importMosquitto(
-      { ...defaults, ...flags },
+      { ...defaults, ...flags, accept: [...this.alwaysAccepted, ...(flags.accept ?? [])] },
       {
         load: ({ config, dataPath }) => loadConfig({ file: config, dataPath, environment: readEnvironment({}) }),
         check: (loaded, warn) => checkConfig({ app: APP, loaded, toleratesTlsProblems: true }, warn),

@@ -61,7 +61,10 @@ async function startMosquitto(): Promise<() => Promise<unknown>> {
 
 function runImport(...flags: string[]) {
   const targets = ['--config', path('robust-server.toml'), '--data-path', path('data')];
-  return runCommand(['import', path('mosquitto.conf'), ...targets, ...flags], { cwd: directory });
+  return runCommand(
+    ['import', path('mosquitto.conf'), ...targets, '--accept', 'persistent_client_expiration', ...flags],
+    { cwd: directory },
+  );
 }
 
 async function startServer(): Promise<ServerProcess> {
@@ -183,7 +186,15 @@ async function openHandshakes(publisher: MqttClient) {
     const anonymous = await connect('anonymous');
     expect([anonymous.sessionPresent, await anonymous.untilEnd()]).toEqual([true, ['second', 'unreleased']]);
     await first.end();
-    const again = ['import', path('mosquitto.conf'), '--dry-run', '--data-path', path('data')];
+    const again = [
+      'import',
+      path('mosquitto.conf'),
+      '--dry-run',
+      '--accept',
+      'persistent_client_expiration',
+      '--data-path',
+      path('data'),
+    ];
     expect((await runCommand([...again, '--config', path('other.toml')])).stderr).toMatch(/is not empty/);
     // Earlier releases would misread the imported queues, and refuse this format.
     expect(JSON.parse(readFileSync(path('data/identity.json'), 'utf8'))).toMatchObject({ format: 2 });

@@ -11,7 +11,7 @@ export const importCommand = localCommand({
     config: { ...CONFIG_FLAGS.config, describe: 'the settings file to write (default: robust-server.toml)' },
     'data-path': { type: 'string', describe: 'the empty data directory to fill (data_path)' },
     map: { type: 'string', array: true, nargs: 1, describe: 'where a container path is on this machine, as FROM=TO' },
-    accept: { type: 'string', array: true, nargs: 1, describe: 'import although this option cannot be enforced' },
+    accept: { type: 'string', array: true, nargs: 1, describe: 'import although the result differs in this option' },
     'mosquitto-version': { type: 'string', describe: 'the version that used these files: 1.6, 2.0 or 2.1' },
     hostname: { type: 'string', describe: 'the host name that Mosquitto had, for the client ids of its bridges' },
     ...JSON_FLAG,

@@ -32,6 +32,8 @@ export interface MosquittoLine {
   readonly file: string | undefined;
   /** Counted from 1. */
   readonly number: number;
+  /** The line as it is written. */
+  readonly text?: string;
   readonly option: string;
   readonly value: string;
 }
@@ -61,7 +63,7 @@ export function mosquittoLines({ name: file, text }: MosquittoFile): MosquittoLi
     const line = written.trim();
     const [option = ''] = line.split(/\s/, 1);
     if (option === '' || option.startsWith('#')) return [];
-    return [{ file, number: index + 1, option, value: line.slice(option.length).trimStart() }];
+    return [{ file, number: index + 1, text: written, option, value: line.slice(option.length).trimStart() }];
   });
 }
 
