@@ -266,6 +266,19 @@ describe('an outbound message', () => {
     expect(String(two.cloud.broker.admin.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
   });
 
+  it('is stored as a dead letter although the prefix takes its topic beyond the limit of levels', async () => {
+    await using two = await TwoBrokers.start({
+      edge: { engine: { topicLevelsMax: 6 } },
+      cloud: { engine: { topicLevelsMax: 5 } },
+    });
+    const reader = await two.edge.connect();
+    await reader.subscribe('$refused/#', { qos: 1 });
+    await two.startBridge({ out: ['a/#'] });
+    await two.edge.broker.publish({ topicName: 'a/b/c/d/e/f', payload: 'deep', qos: 1 });
+    await two.idle();
+    expect(taken(reader).map(({ topicName }) => topicName)).toEqual(['$refused/cloud/a/b/c/d/e/f']);
+  });
+
   it('is a dead letter if its route produces an invalid topic', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ out: [`bar/# -> \${1}`] });
