@@ -192,6 +192,7 @@ export function createSessionComponents(
     storage,
     shards,
     publishPath,
+    delayed: deps.delayed,
     retained,
     permissions,
     stats,

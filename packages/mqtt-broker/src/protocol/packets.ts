@@ -65,6 +65,8 @@ export interface Will {
   readonly properties: Properties | undefined;
   /** @internal Set between the authorization of a CONNECT and the storing of its will. */
   readonly review?: WillReview | undefined;
+  /** @internal The delay of a `$delayed/` topic, set for the same time as `review`. */
+  readonly delaySeconds?: number | undefined;
 }
 
 /** The verdict at CONNECT of a handler that judges the will again when it is due. */

@@ -546,6 +546,17 @@ describe('A quota burdens only the client that exceeds it', () => {
     ]);
   });
 
+  it.each([
+    ['a delayed will', '$delayed/60/t'],
+    ['the certificate of a will', 'spBv1.0/g/NBIRTH/n'],
+  ])('charges %s', async (_, topicName) => {
+    await using test = await start({ q: { users: ['acme'], storedBytesPerDay: 10 * KiB } });
+    const last = { topicName, payload: Buffer.from('will'), qos: 0, retain: false, properties: undefined } as const;
+    (await test.connect({ username: 'acme', will: last })).disconnect({ reasonCode: ReasonCode.disconnectWithWill });
+    await test.idle();
+    expect(await used(test)).toHaveLength(1);
+  });
+
   it('charges stored wills, and admits no further will for ten minutes once they have doubled the allowance', async () => {
     await using test = await start({ q: { users: ['acme'], storedBytesPerDay: 10 * KiB } });
     const reader = await subscriber(test, '#', { ...persistent('reader', 'backend'), keepAlive: 0 });

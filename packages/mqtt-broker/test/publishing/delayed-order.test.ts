@@ -104,7 +104,8 @@ it.each([
 describe('Delayed messages on several topics', () => {
   const publishAll = async (topics: readonly string[], delaySeconds: number, first = 0): Promise<void> => {
     const device = await fixture.connect({ clientId: 'd' });
-    for (const [i, topic] of topics.entries()) device.publish(topic, `${first + i}`, { qos: 1, terms: { delaySeconds } });
+    for (const [i, topic] of topics.entries())
+      device.publish(topic, `${first + i}`, { qos: 1, terms: { delaySeconds } });
     await settle();
   };
   const steps = STEPS.slice(0, 20);

@@ -119,6 +119,11 @@ export const MessageFlow = z.object({
 export type MessageFlow = z.infer<typeof MessageFlow>;
 
 export const PublishResult = Result.extend({
+  dueAt: timestamp.optional().describe('When a `$delayed/` message is published. It has no subscribers until then.'),
+  isRetained: z
+    .boolean()
+    .optional()
+    .describe('For a payload with `retain` and no delay. False if a limit kept a QoS 0 message from being retained.'),
   delivered: z.number().describe('The number of subscribers to which the message was sent.'),
   queued: z.number(),
   dropped: z.number(),

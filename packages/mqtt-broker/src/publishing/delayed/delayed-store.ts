@@ -13,6 +13,7 @@
 //   - In a cluster, every broker sees all messages in shard order (compacted-shard-cache.ts), so any broker can publish the
 //     due ones.
 
+import { hash } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
@@ -269,10 +270,17 @@ export class DelayedStore {
     return `${this.#keyPrefix}${this.#keys}`;
   }
 
-  /** Stores a message that is due at `publishedAtMs`, and resolves to its position. Errors: StorageError. */
-  store(message: Message, delaySeconds: number, origin: PacketOrigin | undefined): Promise<StoredAt> {
+  /**
+   * Stores a message that is due at `publishedAtMs`, and resolves to its position. It replaces a pending message with
+   * the same key. Errors: StorageError.
+   */
+  store(
+    message: Message,
+    delaySeconds: number,
+    origin: PacketOrigin | undefined,
+    key = this.nextKey,
+  ): Promise<StoredAt> {
     const payload = encodeStoredMessage(message, origin);
-    const key = this.nextKey;
     this.#keys++;
     this.#count(payload.length);
     return new Promise((resolve, reject) => {
@@ -392,6 +400,9 @@ export class DelayedStore {
 export function acceptorOf(key: string): number {
   return Number.parseInt(key, 10);
 }
+
+/** Returns the key of a will, which is the same for all attempts on all brokers. */
+export const keyOfWill = (id: string): string => `0-${hash('sha256', id, 'base64url')}`;
 
 type Stage = Waiting | { readonly publishedFrom: number } | 'removed' | 'unreadable';
 

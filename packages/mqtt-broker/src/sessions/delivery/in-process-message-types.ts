@@ -9,6 +9,8 @@ export interface LocalMessage {
   readonly properties?: MessageProperties | undefined;
   /** Message lifetime in seconds. Unlimited if absent. */
   readonly messageExpiryInterval?: number | undefined;
+  /** @internal Called if a limit keeps the message from being retained, although it is delivered. */
+  readonly onNotRetained?: (() => void) | undefined;
 }
 
 /** A message passed to an in-process listener, which gets its own copy, or to `onDeliver`, which must not change it. */

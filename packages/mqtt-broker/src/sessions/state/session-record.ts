@@ -15,6 +15,7 @@
 // `requested` is the expiry that CONNECT asked for, if `expiry` is the server's maximum.
 // A will has `allowed` if an aedes program has judged it at CONNECT, and `original` if the program has changed it.
 // `original` omits an unchanged payload. Release 0.10 ignores both, and reads the changed will.
+// A will has `delay`, in seconds, if it was set for a `$delayed/` topic. Release 0.14 ignores it.
 // The session and each will have `login`, a string, if their login had permissions (access/login-permissions.ts).
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
@@ -29,6 +30,8 @@ import { decodeSince, decodeSubscriptionFields, type SubscriptionRecord } from '
 export interface WillRecord {
   readonly will: Will;
   readonly review?: WillReview | undefined;
+  /** If set, the due will becomes a delayed message. This is independent of its Will Delay Interval. */
+  readonly delaySeconds?: number | undefined;
   /** The user who set the will. The publish permission is checked again when the will is due. */
   readonly username: string | undefined;
   readonly loginPermissions?: string | undefined;
@@ -150,7 +153,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
   );
 }
 
-function encodeWill({ will, review, username, loginPermissions, epoch, dueMs }: WillRecord): object {
+function encodeWill({ will, review, delaySeconds, username, loginPermissions, epoch, dueMs }: WillRecord): object {
   const { properties, ...message } = encodeWillMessage(will);
   const original = review?.original && encodeWillMessage(review.original);
   return {
@@ -159,6 +162,7 @@ function encodeWill({ will, review, username, loginPermissions, epoch, dueMs }: 
     login: loginPermissions,
     epoch,
     due: dueMs,
+    delay: delaySeconds,
     properties,
     allowed: review?.isAllowed,
     original: original?.payload === message.payload ? { ...original, payload: undefined } : original,
@@ -299,6 +303,7 @@ function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
     username: fields['username'] === undefined ? undefined : text(fields['username'], 'username'),
     epoch: fields['epoch'] === undefined ? sessionEpoch : wholeNumber(fields['epoch'], 'epoch'),
     ...(fields['due'] !== undefined && { dueMs: wholeNumber(fields['due'], 'due') }),
+    ...(fields['delay'] !== undefined && { delaySeconds: wholeNumber(fields['delay'], 'delay') }),
     ...decodeLoginField(fields['login']),
   };
 }
