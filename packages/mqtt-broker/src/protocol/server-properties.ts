@@ -11,7 +11,7 @@ import { idempotencyKeyOf, withIdempotencyKey } from './idempotency-key.js';
 import type { MessageProperties, Properties, UserProperties } from './packets.js';
 import { JOB_PROPERTIES } from './worker-protocol.js';
 
-/** The count belongs to the list, so a list that is derived from it, such as a dead letter's, does not inherit it. */
+/** The count is a hidden member of the list, so a list that is derived from it, such as a dead letter's, has none. */
 type Counted = UserProperties & { readonly appendedCount?: number };
 
 /** Appends the server's properties for one delivery. */
@@ -20,9 +20,8 @@ export function withServerProperties(
   added: UserProperties,
 ): MessageProperties {
   const given: Counted = properties?.userProperties ?? [];
-  const userProperties: UserProperties & { appendedCount?: number } = [...given, ...added];
-  userProperties.appendedCount = (given.appendedCount ?? 0) + added.length;
-  return { ...properties, userProperties };
+  const value = (given.appendedCount ?? 0) + added.length;
+  return { ...properties, userProperties: Object.defineProperty([...given, ...added], 'appendedCount', { value }) };
 }
 
 /** Returns the properties of a message that a hook has changed, with the server's own as they were before. */
