@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
 import { FreeSpaceMonitor } from './disk/free-space-monitor.js';
 import { Compactor } from './retention/compactor.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
@@ -71,8 +72,14 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
     return () => mover.run();
   },
   tiering: (deps) => {
-    const options = { tierAfterMs: 1, tierKeepLocalBytes: 1, tierIntervalMs: 1, tierPartBytes: 1 };
-    const tierer = new TieringScheduler(options, { ...deps, orphans: { collectIfDue: fails } } as never);
+    const options = {
+      tierAfterMs: 1,
+      tierKeepLocalBytes: 1,
+      tierKeepShardBytes: 1,
+      tierIntervalMs: 1,
+      tierPartBytes: 1,
+    };
+    const tierer = new TieringScheduler(options, { ...deps, prng: createPrng(1), cleanUp: fails } as never);
     return () => tierer.rounds.runOnce();
   },
   'a look at the free space': (deps) => {

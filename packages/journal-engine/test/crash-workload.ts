@@ -116,6 +116,8 @@ export class CrashWorkload {
           openFilesMax: 6,
           tierAfterMs: 0,
           tierKeepLocalBytes: 0,
+          tierKeepShardBytes: 0,
+          isTierExclusive: true,
           tierPartBytes: 600,
           tierCacheBytes: 0,
         },

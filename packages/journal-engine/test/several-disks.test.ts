@@ -226,7 +226,14 @@ describe('a node with two disks', () => {
 
 it('offloads records that a disk had not written to its files when it failed', async () => {
   const machine = new Machine();
-  const options = { flushBytes: MiB, segmentBytes: 300, tailCacheBytes: 0, tierAfterMs: 0, tierKeepLocalBytes: 0 };
+  const options = {
+    flushBytes: MiB,
+    segmentBytes: 300,
+    tailCacheBytes: 0,
+    tierAfterMs: 0,
+    tierKeepLocalBytes: 0,
+    tierKeepShardBytes: 0,
+  };
   const journal = await machine.start(options, new MemoryObjectStore(createPrng('objects')).connect(machine.clock));
   await machine.fill(journal);
   machine.disks['/b'].failNext('datasync', { code: 'EIO' });

@@ -39,6 +39,8 @@ it('removes the replicas on all nodes, and another writer continues from the obj
       livenessMs: 1_000,
       tierAfterMs: 0,
       tierKeepLocalBytes: 0,
+      tierKeepShardBytes: 0,
+      isTierExclusive: true,
       tierPartBytes: 1_500,
       tierCacheBytes: 0,
     };

@@ -48,6 +48,7 @@ import { readAll, texts } from './simulated-journal.js';
       flushBytes: 1,
       tierAfterMs: 0,
       tierKeepLocalBytes: 0,
+      tierKeepShardBytes: 0,
       tierPartBytes: 5_000,
       tierCacheBytes: 0,
       diskReserveBytes: 0,

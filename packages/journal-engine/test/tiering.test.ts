@@ -3,9 +3,11 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { until } from '@robustmq/stdx/internal/waits';
 import type { Offset, ShardConfig } from '@robustmq/storage-adapter';
 import type { JournalDisk } from '../src/disk/journal-disk.js';
+import { JOURNAL_KEYS } from '../src/model/meta-records.js';
 import type { JournalOptions } from '../src/model/options.js';
 import { assembleShard } from '../src/recovery/assemble-shard.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
+import { putTierTombstone } from '../src/registry/transaction-builders.js';
 import { type RunningJournal, startEngine } from '../src/start-journal.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
@@ -18,6 +20,7 @@ const SMALL: Partial<JournalOptions> = {
   segmentAgeMs: 365 * 86_400_000,
   tierAfterMs: 10_000,
   tierKeepLocalBytes: 0,
+  tierKeepShardBytes: 0,
   tierPartBytes: 700,
   tierCacheBytes: 0,
 };
@@ -52,7 +55,101 @@ const codeOf = async (promise: Promise<unknown>) =>
     (error: { code: string }) => error.code,
   );
 
+/** Gives the journal's objects the keys of release 0.14, which name no uploader. */
+async function useKeysWithoutUploader(world: SimulatedJournal): Promise<void> {
+  const shortened = (key: string) => key.replace(/(-\d{4})-\d{10}/, '$1');
+  const meta = world.meta.connect();
+  for (const { key, value } of (await meta.range({ prefix: JOURNAL_KEYS.segments })).kvs)
+    await meta.put(key, Buffer.from(shortened(value.toString())));
+  for (const [key, object] of [...world.objects.objects]) {
+    world.objects.objects.delete(key);
+    world.objects.objects.set(shortened(key), object);
+  }
+}
+
+describe('two clusters under one prefix', () => {
+  /** Both have the same history, and so the same shard uids and epochs. Only their timestamps differ. */
+  async function twoClusters() {
+    const [one, other] = [new SimulatedJournal(SMALL), new SimulatedJournal(SMALL)];
+    other.clock.advance(1);
+    return { one, other, first: await filled(one), second: await filled(other) };
+  }
+
+  it('upload under different keys, and delete only their own objects', async () => {
+    const { one, other, first, second } = await twoClusters();
+    await tier(one, first.journal);
+    const foreign = one.objects.keys;
+    for (const [key, object] of one.objects.objects) other.objects.objects.set(key, object);
+    await tier(other, second.journal);
+    expect(other.objects.keys).toHaveLength(2 * foreign.length);
+    expect(await other.files('log')).toHaveLength(2);
+    other.clock.advance(2 * DAY_MS);
+    await second.journal.runMaintenance();
+    expect(await readAll(second.journal, second.shard)).toEqual(second.expected);
+    await second.journal.storage.deleteShard(second.shard);
+    await Promise.all([first.journal.close(), second.journal.close()]);
+    expect(other.objects.keys).toEqual(foreign);
+  });
+
+  it('keep an object that the other one has stored under a key without an uploader', async () => {
+    const { one, other, first, second } = await twoClusters();
+    await tier(one, first.journal);
+    await tier(other, second.journal);
+    await Promise.all([first.journal.close(), second.journal.close()]);
+    for (const world of [one, other]) await useKeysWithoutUploader(world);
+    const journal = await one.start();
+    expect(await readAll(journal, first.shard)).toEqual(first.expected);
+    const replaced = [...other.objects.objects].filter(([key]) => key.includes('/0000000002-0000/'));
+    expect(one.objects.keys).toEqual(expect.arrayContaining(replaced.map(([key]) => key)));
+    for (const [key, object] of replaced) one.objects.objects.set(key, object);
+    await journal.storage.deleteShard(first.shard);
+    await journal.close();
+    expect(replaced).not.toEqual([]);
+    expect(one.objects.keys).toEqual(replaced.map(([key]) => key).sort());
+  });
+
+  it.each(['trim', 'deleteShard'] as const)('retry the failed deletions of a %s after a restart', async (action) => {
+    const world = new SimulatedJournal(SMALL);
+    const { journal, shard } = await filled(world);
+    await tier(world, journal);
+    const uploaded = world.objects.keys;
+    world.objects.state = 'away';
+    await (action === 'trim' ? journal.storage.trim(shard, offset(100)) : journal.storage.deleteShard(shard));
+    await journal.close();
+    expect(world.objects.keys).toEqual(uploaded);
+    world.objects.state = 'answers';
+    const again = await world.start();
+    await again.runMaintenance();
+    expect(world.objects.keys.filter((key) => uploaded.includes(key))).toEqual([]);
+    expect((await world.meta.connect().range({ prefix: JOURNAL_KEYS.tierTombstones })).kvs).toEqual([]);
+    await again.close();
+  });
+
+  it('keep the objects of a shard whose deletion has failed after its tombstones were written', async () => {
+    const world = new SimulatedJournal(SMALL);
+    const { journal, shard, expected } = await filled(world);
+    await tier(world, journal);
+    const meta = world.meta.connect();
+    const segments = await new JournalMetadataStore(meta, 1).segmentsOf(1);
+    await meta.transact({ when: [], then: segments.flatMap(({ record }) => putTierTombstone(record)) });
+    await journal.runMaintenance();
+    expect(await readAll(journal, shard)).toEqual(expected);
+    await journal.close();
+  });
+});
+
 describe('tiering', () => {
+  it('keeps the newest records of each shard on disk, so that they can be read during an outage', async () => {
+    const world = new SimulatedJournal({ ...SMALL, tierKeepShardBytes: 8_000 });
+    const { journal, shard, expected } = await filled(world);
+    const files = await world.files('log');
+    await tier(world, journal);
+    expect((await world.files('log')).length).toBeLessThan(files.length);
+    world.objects.state = 'away';
+    expect(await readAll(journal, shard, 70)).toEqual(expected.slice(70));
+    await journal.close();
+  });
+
   it('uploads closed segments that are old enough, removes their files, and still reads them', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
@@ -203,11 +300,11 @@ describe('tiering', () => {
   });
 
   it('removes orphans after a day, but no object that the metadata references', async () => {
-    const world = new SimulatedJournal(SMALL);
+    const world = new SimulatedJournal({ ...SMALL, isTierExclusive: true });
     const { journal, shard, expected } = await filled(world);
     await tier(world, journal);
     const named = world.objects.keys;
-    const cut = named.slice(0, 3).map((key) => key.replace(/\d{4}\/(\d{4}|index)$/, '9999/$1'));
+    const cut = named.slice(0, 3).map((key) => key.replace(/\d{4}-\d{10}\/(\d{4}|index)$/, '9999/$1'));
     for (const key of cut)
       world.objects.objects.set(key, { bytes: Buffer.from('x'), modifiedMs: world.clock.wallTime() });
     world.objects.objects.set('segments/of-somebody', { bytes: Buffer.from('x'), modifiedMs: 0 });

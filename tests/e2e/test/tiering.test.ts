@@ -13,7 +13,9 @@ import { installWith } from '../src/installed-program.js';
 import { runCommand, ServerProcess } from '../src/server-process.js';
 
 const MiB = 1024 * 1024;
-const PAYLOAD_BYTES = 1_000;
+const PAYLOAD_BYTES = 10_000;
+/** The newest segments of a shard, which stay on disk. */
+const KEPT_BYTES = 64 * MiB;
 const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
 
 (findMinio('tiering end to end') ? describe : describe.skip)('journal.tier', () => {
@@ -30,6 +32,7 @@ const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
   }, 300_000);
 
   afterEach(async () => {
+    store.pause('running');
     for (const client of clients.splice(0)) client.end(true);
     await Promise.all(running.splice(0).map((server) => server.end('SIGKILL')));
   });
@@ -81,7 +84,7 @@ const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
     await sensor.subscribeAsync('sensors/#', { qos: 1 });
     await sensor.endAsync();
     const writer = await connect(address, { clientId: 'writer' });
-    const messages = await publish(writer, http, { closed: 4 }); // the newest closed segment stays on the disk
+    const messages = await publishBeyondKept(writer);
     // Segment files are written after the WAL, so an empty disk does not yet mean that they were offloaded.
     await until(async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 2.5 * MiB);
     await until(async () => messages * PAYLOAD_BYTES - (await bytesOnDisk('moves')) > 2.5 * MiB);
@@ -95,13 +98,39 @@ const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
     expect(await counted(again.http, 'journal_tier_fetched_bytes_total')).toBeGreaterThan(2.5 * MiB);
   }, 120_000);
 
+  it('starts after kill -9 while the store hangs, although sessions and a share group wait for offloaded messages', async () => {
+    const server = start('starts');
+    const { mqtt: address, http } = await server.ready();
+    for (const [name, filter] of [
+      ['reader', 'sensors/#'],
+      ['member', '$share/group/sensors/#'],
+    ] as const) {
+      const client = await connect(address, durable(name));
+      await client.subscribeAsync(filter, { qos: 1 });
+      await client.endAsync();
+    }
+    const stalled = await connect(address, durable('stalled'));
+    await stalled.subscribeAsync('sensors/#', { qos: 1 });
+    stalled.handleMessage = () => {}; // it acknowledges nothing
+    const messages = await publishBeyondKept(await connect(address, { clientId: 'writer' }));
+    await until(async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 2.5 * MiB);
+    await until(async () => messages * PAYLOAD_BYTES - (await bytesOnDisk('starts')) > 2.5 * MiB);
+    await server.end('SIGKILL');
+
+    store.pause('paused');
+    const again = await start('starts').ready();
+    await (await connect(again.mqtt, { clientId: 'writer' })).publishAsync('state', 'on', { qos: 1, retain: true });
+    store.pause('running');
+    expect(await received(again.mqtt, durable('reader'), { messages })).toEqual(payloads({ from: 0, to: messages }));
+  }, 120_000);
+
   it('includes tiered segments in a backup, which restores without the bucket', async () => {
     const server = start('original');
     const { mqtt: address, http } = await server.ready();
     const sensor = await connect(address, durable('reader'));
     await sensor.subscribeAsync('sensors/#', { qos: 1 });
     await sensor.endAsync();
-    const messages = await publish(await connect(address, { clientId: 'writer' }), http, { closed: 3 });
+    const messages = await publishBeyondKept(await connect(address, { clientId: 'writer' }));
     await until(async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 1.5 * MiB);
     await until(async () => messages * PAYLOAD_BYTES - (await bytesOnDisk('original')) > 1.5 * MiB);
     const backup = join(scratch, 'backup');
@@ -211,10 +240,20 @@ async function publish(
 ): Promise<number> {
   let next = from;
   while ((await counted(http, 'journal_rolls_total')) < closed) {
-    const batch = payloads({ from: next, to: next + 100 });
+    const batch = payloads({ from: next, to: next + 10 });
     await Promise.all(batch.map((payload) => writer.publishAsync('sensors/1', payload, { qos: 1 })));
     next += batch.length;
   }
+  return next;
+}
+
+/** Publishes enough for the oldest segments to leave the disk. Returns the number of messages. */
+async function publishBeyondKept(writer: MqttClient): Promise<number> {
+  let next = 0;
+  for (; next * PAYLOAD_BYTES < KEPT_BYTES + 12 * MiB; next += 100)
+    await Promise.all(
+      payloads({ from: next, to: next + 100 }).map((one) => writer.publishAsync('sensors/1', one, { qos: 1 })),
+    );
   return next;
 }
 

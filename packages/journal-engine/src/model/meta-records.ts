@@ -7,6 +7,7 @@
 //   journal/segments/<uid>/<epoch>             SegmentRecord; both numbers have ten digits, so that keys sort
 //   journal/tombstones/<nodeId>/<fileName>     a segment file that the node must delete; epoch 0, which no
 //                                              segment has, means all files of a deleted shard
+//   journal/tier-tombstones/<objects>          TierTombstone: the objects of a removed segment, until they are deleted
 //   journal/live/<nodeId>                      LiveRecord, attached to the node's lease
 //   journal/progress/<nodeId>/<incarnation>    DiskProgress
 //   journal/auditor                            the node id of the auditor, attached to its lease
@@ -71,6 +72,7 @@ export const JOURNAL_KEYS = {
   auditor: 'journal/auditor',
   takeOvers: (nodeId: number) => `journal/take-overs/${nodeId}/`,
   tombstones: (nodeId: number) => `journal/tombstones/${nodeId}/`,
+  tierTombstones: 'journal/tier-tombstones/',
   newestOffsets: 'journal/newest-offsets',
   offsetContention: 'journal/offset-contention',
   offsets: OFFSETS,
@@ -311,6 +313,7 @@ type MetaRecord =
   | LiveRecord
   | ShardRecord
   | SegmentRecord
+  | TierTombstone
   | DiskProgress
   | GivenUpDisk
   | LostRange
@@ -319,6 +322,12 @@ type MetaRecord =
 
 export function encodeRecord(record: MetaRecord): Buffer {
   return Buffer.from(JSON.stringify(record));
+}
+
+/** The objects of a removed segment, with that segment's size and digest. */
+export interface TierTombstone extends TierLocation {
+  readonly bytes: number;
+  readonly digest: number;
 }
 
 /** Compares two records by their JSON. Both must have been built or decoded with the same field order. */
@@ -347,6 +356,13 @@ export function decodeSegment(key: string, value: Buffer): SegmentRecord {
   if (tier && (typeof tier.objects !== 'string' || !isCount(tier.partBytes) || tier.partBytes === 0))
     throw unreadable(key);
   return record as SegmentRecord; // validated above
+}
+
+export function decodeTierTombstone(key: string, value: Buffer): TierTombstone {
+  const { objects, partBytes, bytes, digest } = parse(key, value) as Partial<TierTombstone>; // validated below
+  if (typeof objects !== 'string' || !isCount(partBytes) || partBytes === 0 || !isCount(bytes) || !isCount(digest))
+    throw unreadable(key);
+  return { objects, partBytes, bytes, digest };
 }
 
 export function decodeNode(key: string, value: Buffer): JournalNodeRecord {

@@ -4,7 +4,7 @@ import { MetaError, type Operation } from '@robustmq/meta-raft/client';
 import { type CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { JournalError } from '../model/errors.js';
-import { JOURNAL_KEYS, type Replica, type SegmentRecord } from '../model/meta-records.js';
+import { encodeRecord, JOURNAL_KEYS, type Replica, type SegmentRecord } from '../model/meta-records.js';
 import { parseSegmentFileName, segmentFileName } from '../segment/segment.js';
 import { toStorageError } from './metadata-error-mapping.js';
 
@@ -47,6 +47,17 @@ export function deletedShards(tombstones: readonly string[]): ReadonlySet<number
 export const putTombstone = ({ node, file }: Tombstone): Operation => ({
   put: { key: JOURNAL_KEYS.tombstones(node) + file, value: Buffer.alloc(0) },
 });
+
+/** The fields of a segment, or of its record, that describe its objects. */
+export type TieredContent = { readonly [Field in 'tier' | 'bytes' | 'digest']?: SegmentRecord[Field] | undefined };
+
+/** Returns the operation that records a removed segment's objects for deletion, or none if it has no objects. */
+export function putTierTombstone({ tier, bytes = 0, digest = 0 }: TieredContent): Operation[] {
+  if (!tier) return [];
+  return [
+    { put: { key: JOURNAL_KEYS.tierTombstones + tier.objects, value: encodeRecord({ ...tier, bytes, digest }) } },
+  ];
+}
 
 /** Returns how many leading segments one transaction can remove, given each segment's replica count. */
 export function countPerTransaction(copies: readonly number[]): number {

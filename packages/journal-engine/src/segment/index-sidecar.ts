@@ -24,6 +24,8 @@ import { SparseIndex } from './sparse-index.js';
 const MAGIC = 0x524d4a49;
 const VERSION = 1;
 const CRC_START = 8;
+const DIGEST_AT = 48;
+const BYTES_MIN = 76;
 
 export interface Sidecar {
   readonly endOffset: number;
@@ -55,7 +57,7 @@ export function encodeSidecar(segment: Segment, index: SparseIndex, producers: B
 
 /** Decodes a sidecar. Returns undefined if it is corrupt or belongs to another segment. */
 export function decodeSidecar(bytes: Buffer, segment: Segment, indexIntervalBytes: number): Sidecar | undefined {
-  if (bytes.length < 76 || bytes.readUInt32BE(0) !== MAGIC || bytes[8] !== VERSION) return undefined;
+  if (bytes.length < BYTES_MIN || bytes.readUInt32BE(0) !== MAGIC || bytes[8] !== VERSION) return undefined;
   if (crc32(bytes.subarray(CRC_START)) !== bytes.readUInt32BE(4)) return undefined;
   const reader = new ByteReader(bytes, 12);
   const same =
@@ -79,6 +81,11 @@ export function decodeSidecar(bytes: Buffer, segment: Segment, indexIntervalByte
     index,
     producers: reader.bytes(),
   };
+}
+
+/** Returns the digest of the segment that a sidecar describes, without validating the sidecar. */
+export function digestInSidecar(bytes: Buffer): number | undefined {
+  return bytes.length < BYTES_MIN ? undefined : bytes.readUInt32BE(DIGEST_AT);
 }
 
 /**

@@ -20,8 +20,8 @@ export interface ObjectPage {
 
 export interface ObjectStore {
   /**
-   * Stores an object. Succeeds without overwriting if the object exists. After a rejection the object may exist, so the
-   * caller reads it back.
+   * Stores an object. Succeeds without overwriting if the object exists, because the journal's keys are unique to an
+   * upload. After a rejection the object may exist, so the caller reads it back.
    */
   put(key: string, bytes: Uint8Array): Promise<void>;
   /**

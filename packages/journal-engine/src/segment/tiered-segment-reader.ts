@@ -1,32 +1,23 @@
-// Reads and deletes segments in the object store.
+// Reads segments from the object store.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Logger } from '@robustmq/stdx/logger';
-import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { TierLocation } from '../model/meta-records.js';
 import { ObjectBlockCache } from './object-block-cache.js';
 import type { ObjectStore } from './object-store.js';
 import type { Segment } from './segment.js';
 import type { SegmentBytes } from './segment-scan.js';
-import { indexKey, keysOf } from './tier-object-keys.js';
+import { indexKey } from './tier-object-keys.js';
 
 /** The size of one read request: large enough to amortize its latency, small enough for short reads. */
 const BLOCK_BYTES = 512 * 1024;
-/** Maximum queued deletions. Further ones are left to the orphan collector. */
-const REMOVALS_MAX = 100;
-const DELETE_BATCH_KEYS = 1_000;
 
 export class TieredSegmentReader {
   readonly #store: ObjectStore | undefined;
-  readonly #logger: Logger;
   readonly #blocks: ObjectBlockCache | undefined;
-  #removals = 0;
-  readonly #deletions = new SerialQueue();
 
-  constructor(store: ObjectStore | undefined, { cacheBytes, logger }: { cacheBytes: number; logger: Logger }) {
+  constructor(store: ObjectStore | undefined, { cacheBytes }: { cacheBytes: number }) {
     this.#store = store;
-    this.#logger = logger;
     this.#blocks = store && new ObjectBlockCache(store, { blockBytes: BLOCK_BYTES, cacheBytes });
   }
 
@@ -56,41 +47,6 @@ export class TieredSegmentReader {
   /** Evicts a segment's cached blocks after a checksum failure, so that the next reader fetches them again. */
   evict(segment: Segment): void {
     this.#blocks?.forget(this.#locationOf(segment).objects);
-  }
-
-  /** Deletes the objects of removed segments in the background. Failures are left to the orphan collector. */
-  remove(segments: readonly Segment[]): void {
-    const store = this.#store;
-    const tiered = segments.filter(({ tier }) => tier !== undefined);
-    if (!store || tiered.length === 0) return;
-    for (const segment of tiered) this.evict(segment);
-    if (this.#removals >= REMOVALS_MAX) {
-      this.#logger.warn(
-        { segments: tiered.length },
-        'too many pending deletions; leaving the objects of removed segments to the orphan collector',
-      );
-      return;
-    }
-    this.#removals++;
-    const keys = tiered.flatMap((segment) => keysOf(this.#locationOf(segment), segment.bytes));
-    void this.#deletions.run(() => this.#delete(store, keys)).finally(() => this.#removals--);
-  }
-
-  /** Resolves when the queued deletions have completed or failed. */
-  async idle(): Promise<void> {
-    await this.#deletions.settled();
-  }
-
-  async #delete(store: ObjectStore, keys: readonly string[]): Promise<void> {
-    try {
-      for (let at = 0; at < keys.length; at += DELETE_BATCH_KEYS)
-        await store.delete(keys.slice(at, at + DELETE_BATCH_KEYS));
-    } catch (error) {
-      this.#logger.warn(
-        { objects: keys.length },
-        `cannot delete objects; leaving them to the orphan collector: ${errorMessage(error)}`,
-      );
-    }
   }
 
   #locationOf(segment: Segment): TierLocation {

@@ -1,5 +1,5 @@
-// Deletes objects that no segment record refers to. They come from interrupted uploads, and from segments removed while
-// the store was unavailable.
+// Deletes objects that no segment record refers to, such as those of interrupted uploads. It cannot tell them from the
+// objects of another cluster, so it runs only with the option isTierExclusive.
 //
 // Invariant: an object is deleted only if it is a day old by the store's clock, and a linearizable metadata read after
 // the listing finds no reference to it. An upload that old is never recorded (tiering-scheduler.ts).
@@ -20,8 +20,6 @@ export interface OrphanCollectorDeps {
   readonly logger: Logger;
   readonly store: ObjectStore;
   readonly registry: JournalMetadataStore;
-  /** Returns whether this node is the cluster's collector. A second collector would only duplicate the work. */
-  readonly isCollector: () => boolean;
 }
 
 export class OrphanObjectCollector {
@@ -35,8 +33,8 @@ export class OrphanObjectCollector {
 
   /** Collects orphans if the interval has passed. Throws object store or metadata errors. */
   async collectIfDue(): Promise<void> {
-    const { clock, isCollector } = this.#deps;
-    if (!isCollector() || clock.now() - this.#collectedAtMs < COLLECT_EVERY_MS) return;
+    const { clock } = this.#deps;
+    if (clock.now() - this.#collectedAtMs < COLLECT_EVERY_MS) return;
     await this.#collect();
     this.#collectedAtMs = clock.now();
   }

@@ -35,7 +35,7 @@ export const tier = z
         .int()
         .min(0)
         .prefault(10 * GiB),
-      'How many bytes of the newest segments each node retains locally for the shards that it writes. Older segments are deleted from disk after their upload is verified.',
+      'How many bytes of the newest segments each node retains locally for the shards that it writes. Older segments are deleted from disk after their upload is verified. The newest 64 MiB of each shard always stay.',
     ),
     cache_bytes: setting(
       z

@@ -1,13 +1,13 @@
 // What separates a restored cluster from the original and from other restores. They may all run at once, with the
 // same settings.
 //
-//   restore/id       the suffix of the prefix in tiered storage: random hexadecimal digits. A cluster deletes every
-//                    object under its prefix that its metadata does not refer to
-//   restore/record   RestoreRecord as JSON. Absent if the cluster was restored by an earlier version
-//
-// A cluster that was never restored has neither key.
+//   restore/id       the suffix of the prefix in tiered storage: random hexadecimal digits, written when a cluster is
+//                    founded or restored. Clusters that releases up to 0.14 have founded lack it, and may share a prefix
+//   restore/record   RestoreRecord as JSON. Absent if the cluster was never restored, or by an earlier version
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { randomBytes } from 'node:crypto';
+import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import { condition, type MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import * as z from 'zod';
 
@@ -42,6 +42,24 @@ export async function readRestoreRecord(meta: MetaClient): Promise<RestoreRecord
 export async function recordRaftId(meta: MetaClient, record: RestoreRecord, id: string | undefined): Promise<void> {
   if (id === undefined || record.raftIds?.includes(id) !== false) return;
   await meta.put(RESTORE_KEYS.record, Buffer.from(JSON.stringify({ ...record, raftIds: [...record.raftIds, id] })));
+}
+
+/**
+ * Gives a new cluster its own prefix in tiered storage, whether or not it uses one yet. Once a journal has started, the
+ * prefix never changes, because segment records do not hold it. Errors: MetaError.
+ */
+export async function assignTierId(meta: MetaClient): Promise<void> {
+  const key = RESTORE_KEYS.tierId;
+  if ((await meta.range({ prefix: JOURNAL_KEYS.nodes }, { limit: 1 })).kvs.length > 0) return;
+  await meta.transact({
+    when: [condition(key, 'version', '==', 0), condition(JOURNAL_KEYS.nextUid, 'version', '==', 0)],
+    then: [{ put: { key, value: Buffer.from(randomBytes(8).toString('hex')) } }],
+  });
+}
+
+/** Returns whether the prefix in tiered storage has the cluster's id. Errors: MetaError. */
+export async function isTierExclusive(meta: MetaClient): Promise<boolean> {
+  return (await meta.get(RESTORE_KEYS.tierId)) !== undefined;
 }
 
 /** Returns the prefix of this cluster's objects in tiered storage. Errors: MetaError. */

@@ -47,6 +47,8 @@ export function randomTierOptions(prng: Prng): Partial<JournalOptions> {
   return {
     tierAfterMs: prng.pick([0, 0, 1_000]),
     tierKeepLocalBytes: prng.pick([0, 0, 3_000, 30_000]),
+    tierKeepShardBytes: 0,
+    isTierExclusive: true,
     tierIntervalMs: prng.pick([50, 300]),
     tierPartBytes: prng.pick([150, 1_000, 100_000]),
     tierCacheBytes: prng.pick([0, 10_000_000]),
