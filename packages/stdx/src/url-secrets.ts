@@ -40,8 +40,8 @@ export function maskUrlsIn(text: string): string {
 }
 
 /**
- * Moves a URL's credentials into an Authorization header, because fetch() rejects such a URL and quotes it in the
- * error.
+ * Moves a URL's credentials into an Authorization header, so that no error quotes them. Unlike node:http, it accepts a
+ * lone `%` in them.
  */
 export function withBasicAuth(given: URL): { readonly url: URL; readonly headers: Readonly<Record<string, string>> } {
   if (given.username === '' && given.password === '') return { url: given, headers: {} };

@@ -1,12 +1,18 @@
 // Requests JSON from an external service. Anything other than a 200 response with a JSON body, within the time and size
 // limits, is an error. Redirects are not followed, because that would send credentials elsewhere.
+//
+// It uses node:http, because fetch() refuses ports such as 6000 and 10080 (Fetch Standard, "Port blocking").
 
+import http, { type IncomingMessage, type RequestOptions } from 'node:http';
+import https from 'node:https';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { withBasicAuth } from '@robustmq/stdx/url-secrets';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 
+/** Some firewalls refuse a request without a User-Agent. */
+const HEADERS = { 'user-agent': 'node', 'accept-encoding': 'identity' } as const;
 const UNTRUSTED_CERTIFICATE = /self.signed certificate|unable to (get|verify) .*certificate/;
 
 /** The service gave no usable response. */
@@ -38,14 +44,13 @@ export async function fetchJson(address: URL, { body, timeoutMs, bytesMax, clock
   const timer = clock.setTimer(timeoutMs, () => abort.abort());
   const request =
     body === undefined
-      ? { headers: { accept: 'application/json, application/jwk-set+json', ...headers } }
+      ? { headers: { accept: 'application/json, application/jwk-set+json', ...HEADERS, ...headers } }
       : {
           method: 'POST',
-          body,
-          headers: { 'content-type': 'application/json', accept: 'application/json', ...headers },
+          headers: { 'content-type': 'application/json', accept: 'application/json', ...HEADERS, ...headers },
         };
   try {
-    return await jsonOf(await fetch(url, { ...request, redirect: 'manual', signal: abort.signal }), bytesMax);
+    return await jsonOf(await send(url, { ...request, signal: abort.signal }, body), bytesMax);
   } catch (error) {
     if (error instanceof ServiceError) throw error;
     const why = abort.signal.aborted ? `no response within ${timeoutMs} ms` : errorMessage(error);
@@ -61,16 +66,36 @@ export function fieldOf(answer: unknown, name: string): unknown {
   return typeof answer === 'object' && answer !== null ? Reflect.get(answer, name) : undefined;
 }
 
-async function jsonOf({ status, body }: Response, bytesMax: number): Promise<unknown> {
+function send(url: URL, options: RequestOptions, body: string | undefined): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    let hasResponse = false;
+    const request = (url.protocol === 'https:' ? https : http).request(url, options, (response) => {
+      hasResponse = true;
+      resolve(response);
+    });
+    request.on('error', (error: NodeJS.ErrnoException) => {
+      // A server may close an idle connection just as the request is sent. The retry uses a new one.
+      const wasIdle = !hasResponse && request.reusedSocket && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
+      if (wasIdle) resolve(send(url, { ...options, agent: false }, body));
+      else reject(error);
+    });
+    request.end(body);
+  });
+}
+
+async function jsonOf(response: IncomingMessage, bytesMax: number): Promise<unknown> {
+  const { statusCode: status = 0 } = response;
   if (status !== 200) {
-    await body?.cancel(); // an unread body holds its socket until garbage collection
+    // An unread body holds its socket, and the rest of one may never arrive.
+    if (response.complete) response.resume();
+    else response.destroy();
     // Request Timeout, Too Many Requests and 5xx (RFC 9110, 15.5.9 and 15.6; RFC 6585, 4).
     const isTransient = status === 408 || status === 429 || status >= 500;
     throw new ServiceError(`status ${status}`, { status, isTransient });
   }
   const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const chunk of body ?? []) {
+  for await (const chunk of response) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw new ServiceError(`a response of more than ${bytesMax} bytes`);
     chunks.push(chunk);

@@ -8,6 +8,7 @@ import { OFFLINE_CLIENT } from '../../src/access/authorizer.js';
 import { HttpAuthenticator } from '../../src/access/http-authenticator.js';
 import type { Authenticator } from '../../src/index.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/index.js';
+import { mockHttp } from '../support/mock-http.js';
 
 const url = 'http://127.0.0.1/may';
 const DURABLE = { clientId: 'device', cleanStart: false, version: 4 } as const;
@@ -19,14 +20,13 @@ afterEach(() => void jest.restoreAllMocks());
 async function start(concurrencyMax = 1, options: TestBrokerOptions = {}) {
   const clock = new ManualClock();
   const service = { asked: [] as string[], hangs: false, failsOnce: new Set<string>() };
-  jest.spyOn(globalThis, 'fetch').mockImplementation(async (_url, init) => {
-    const { clientId, topic = clientId } = JSON.parse(String(init?.body));
+  mockHttp(async ({ body, signal }) => {
+    const { clientId, topic = clientId } = JSON.parse(body);
     service.asked.push(topic);
-    if (service.hangs) await new Promise((_, reject) => init?.signal?.addEventListener('abort', reject));
+    if (service.hangs) await new Promise((_, reject) => signal?.addEventListener('abort', reject));
     await pause(clock, 1000);
-    const body = [Buffer.from(JSON.stringify({ result: topic === 'no' ? 'deny' : 'allow' }))];
-    if (service.failsOnce.delete(topic)) return new Response(null, { status: 503 });
-    return { status: 200, body } as unknown as Response; // much cheaper than a stream
+    if (service.failsOnce.delete(topic)) return { status: 503 };
+    return { status: 200, body: { result: topic === 'no' ? 'deny' : 'allow' } };
   });
   const auth = { acl: { http: { url, concurrencyMax, cacheMs: 0 } } };
   const broker = await TestBroker.start({ clock, auth, ...options });

@@ -16,6 +16,7 @@ import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import { mockHttp } from '../../../mqtt-broker/test/support/mock-http.js';
 import { Reloader } from '../../src/node/config-reload.js';
 import { interimSettings } from '../../src/settings/interim-settings.js';
 import { enforcedRules } from '../../src/settings/node-settings.js';
@@ -302,7 +303,7 @@ async function check(seed: number): Promise<string | undefined> {
 }
 
 beforeAll(() => {
-  jest.spyOn(globalThis, 'fetch').mockImplementation(respond);
+  mockHttp(respond);
   // A failed login is checked against these, so that it takes as long as any other.
   jest.replaceProperty(DUMMY_HASH as { cost: number }, 'cost', 2);
   jest.replaceProperty(DUMMY_VERIFIER, 'iterations', 1);

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ListenerOptions, PeerAddress, RunningBroker } from '@robustmq/mqtt-broker';
 import type { Prng } from '@robustmq/stdx/prng';
+import type { MockRequest, MockResponse } from '../../../mqtt-broker/test/support/mock-http.js';
 
 /** Values by dotted key. */
 export type File = Readonly<Record<string, unknown>>;
@@ -208,14 +209,14 @@ export function handshake(listener: ListenerOptions, { scope, proof }: Client): 
   return { ...peer, scope: 'remote', ...(listener.proxyCertificates === 'trusted' && { certificate: CERTIFICATE }) };
 }
 
-/** Replaces fetch(). The path of a service names the user that it admits, or whose topics it denies. */
-export async function respond(url: unknown, request?: RequestInit): Promise<Response> {
-  const { hostname, pathname } = new URL(String(url));
-  if (hostname === 'issuer.invalid') return Response.json({ keys: [] });
-  const { username, topic } = JSON.parse(String(request?.body));
+/** Replaces the HTTP services. The path of a service names the user that it admits, or whose topics it denies. */
+export async function respond({ url: { hostname, pathname }, body }: MockRequest): Promise<MockResponse> {
+  const ok = (value: object) => ({ status: 200, body: value });
+  if (hostname === 'issuer.invalid') return ok({ keys: [] });
+  const { username, topic } = JSON.parse(body);
   const name = pathname.slice(1);
-  if (hostname === 'authorizer.invalid') return Response.json({ result: topic.startsWith(name) ? 'deny' : 'allow' });
-  return Response.json(username === name ? { ...CLAIMS, result: 'allow' } : { result: 'ignore' });
+  if (hostname === 'authorizer.invalid') return ok({ result: topic.startsWith(name) ? 'deny' : 'allow' });
+  return ok(username === name ? { ...CLAIMS, result: 'allow' } : { result: 'ignore' });
 }
 
 export const PLUGINS: Readonly<Record<string, (aedes: RunningBroker['aedes']) => void>> = {
