@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
@@ -126,6 +126,33 @@ describe('S3Store on a simulated store', () => {
     const error = await store.put(FILE, chunks()).catch((thrown: unknown) => thrown);
     return { error, addPart: () => objects.uploadPart({ key: FILE, id }, 2, Buffer.from('x')) };
   }
+
+  it('stores a file although the response to its completion is lost, and the store refuses the repeat', async () => {
+    const { completeUpload } = S3ObjectStore.prototype;
+    using _ = jest.spyOn(S3ObjectStore.prototype, 'completeUpload').mockImplementationOnce(async function (
+      this: S3ObjectStore,
+      ...request
+    ) {
+      await completeUpload.apply(this, request);
+      await completeUpload.apply(this, request); // as the SDK does after a reset connection
+    });
+    const store = storeOf(optionsOf('repeated/'));
+    await store.put(FILE, [content]);
+    expect(await store.list()).toEqual([{ name: FILE, bytes: content.length }]);
+  }, 60_000);
+
+  it('fails if the upload was aborted before its completion', async () => {
+    const { completeUpload } = S3ObjectStore.prototype;
+    using _ = jest.spyOn(S3ObjectStore.prototype, 'completeUpload').mockImplementationOnce(async function (
+      this: S3ObjectStore,
+      upload,
+      etags,
+    ) {
+      await this.abortUpload(upload);
+      await completeUpload.call(this, upload, etags);
+    });
+    await expect(storeOf(optionsOf('aborted/')).put(FILE, [content])).rejects.toThrow(/NoSuchUpload/);
+  }, 60_000);
 
   it('aborts the upload if its source fails', async () => {
     const failure = new Error('the source failed');

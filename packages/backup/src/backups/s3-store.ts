@@ -10,7 +10,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { StorageError } from '@robustmq/storage-adapter';
-import { S3ObjectStore, type S3ObjectStoreOptions } from '@robustmq/storage-adapter/external';
+import { S3ObjectStore, type S3ObjectStoreOptions, type Upload } from '@robustmq/storage-adapter/external';
 import { type BackupStore, type Chunks, SAFE_NAME, type StoreEntry } from './backup-store.js';
 
 export interface S3StoreDeps {
@@ -56,7 +56,7 @@ export class S3Store implements BackupStore {
     const write = <Result>(send: (objects: S3ObjectStore) => Promise<Result>) => this.#request('write', name, send);
     const marker = name + MARKER_SUFFIX;
     const etags: string[] = [];
-    let started: Awaited<ReturnType<S3ObjectStore['startUpload']>> | undefined;
+    let started: Upload | undefined;
     try {
       for await (const { bytes, isLast } of partsOf(chunks)) {
         if (isLast && !started) return await write((objects) => objects.overwrite(name, bytes));
@@ -70,7 +70,8 @@ export class S3Store implements BackupStore {
         if (etags.length === 0)
           await write((objects) => objects.overwrite(marker, Buffer.from(`upload ${upload.id}\n`)));
         etags.push(await write((objects) => objects.uploadPart(upload, etags.length + 1, bytes)));
-        if (isLast) await write((objects) => objects.completeUpload(upload, etags));
+        const size = (etags.length - 1) * PART_BYTES + bytes.length;
+        if (isLast) await write((objects) => complete(objects, upload, { etags, size }));
       }
       await write((objects) => objects.delete([marker]));
     } catch (error) {
@@ -140,6 +141,20 @@ export class S3Store implements BackupStore {
         if (this.#outage) throw this.#outage;
       }
     }
+  }
+}
+
+/** A store may answer a repeated completion with NoSuchUpload, so the object decides whether it has succeeded. */
+async function complete(
+  objects: S3ObjectStore,
+  upload: Upload,
+  { etags, size }: { readonly etags: readonly string[]; readonly size: number },
+): Promise<void> {
+  try {
+    await objects.completeUpload(upload, etags);
+  } catch (error) {
+    const end = await objects.read(upload.key, { from: size - 1, bytes: 2 }).catch(() => undefined);
+    if (end?.length !== 1) throw error;
   }
 }
 
