@@ -340,6 +340,8 @@ withRedis('redis', () => {
     cli('maxmemory-policy', 'noeviction');
     cli('appendfsync', 'no');
     expect(await refusal()).toContain('appendfsync is no');
+    cli('appendfsync', 'everysec');
+    expect(await refusal()).toContain('appendfsync is everysec');
     cli('appendfsync', 'always');
     cli('appendonly', 'no');
     expect(await refusal()).toContain('appendonly is no');
@@ -347,6 +349,34 @@ withRedis('redis', () => {
     await unchecked.close();
     cli('appendonly', 'yes');
     await (await open('x:')).close();
+  });
+
+  it.each([
+    ['maxmemory-policy', 'allkeys-lru', 'noeviction'],
+    ['appendonly', 'no', 'yes'],
+    ['appendfsync', 'everysec', 'always'],
+  ])('refuses appends after a reconnect to a server with %s %s, until that is corrected', async (name, bad, good) => {
+    await using own = await RedisServer.start(...SAFE);
+    await using storage = await openRedisStorage({ url: own.url, appendTimeoutMs: 300 });
+    await using unchecked = await openRedisStorage({ url: own.url, prefix: 'other:', settingsCheck: 'skipped' });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    await unchecked.createShard('shard', { cleanup: 'keep' });
+    await storage.append(shard, [record('before')]);
+    own.cli('config', 'set', name, bad);
+    own.cli('client', 'kill', 'type', 'normal');
+    await until(async () => (await codeOf(storage.describeShard(shard))) === 'resolved');
+    await expect(storage.append(shard, [record('refused')])).rejects.toMatchObject({
+      code: 'UNAVAILABLE',
+      message: expect.stringContaining(`${name} is ${bad}`),
+    });
+    expect(await storage.diagnose(10_000)).toContain(`set it to ${good}`);
+    await unchecked.append(shard, [record('unchecked')]);
+
+    own.cli('config', 'set', name, good);
+    await storage.append(shard, [record('after')]);
+    expect(await storage.diagnose(10_000)).toBeUndefined();
+    const { records } = await storage.read(shard, { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 });
+    expect(texts(records)).toEqual(['before', 'after']);
   });
 
   it('is followed to another server when its host name resolves there', async () => {

@@ -90,6 +90,13 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     expect(await root.run(`tail -n 1 ${CONFIG}`)).toBe('level = "debug"\n');
     await root.run('mosquitto_pub -q 1 -t plant/press -m upgraded');
 
+    // A server that would not start again keeps running.
+    const upgraded = await root.run(SERVER_PID);
+    const refusal = await root.run(`cp ${CONFIG} /tmp/valid.toml && echo 'unknown = 1' >> ${CONFIG}
+      dpkg-reconfigure robustmq 2>&1; cat /tmp/valid.toml > ${CONFIG}`);
+    expect(refusal).toContain('the server was not restarted');
+    expect(await root.run(SERVER_PID)).toBe(upgraded);
+
     await root.run('systemctl stop robustmq');
     const asRoot = root.start(`exec robust-server start --config ${CONFIG}`);
     await asRoot.until(/running as root.*"msg":"ready"/s);

@@ -30,7 +30,7 @@ const redis = z
     ),
     settings_check: setting(
       z.enum(['required', 'skipped']).prefault('required'),
-      'Whether to verify the Redis configuration. required: reject a server that evicts keys or has no append-only file. skipped: for managed servers that disable CONFIG GET; you must verify their settings yourself.',
+      'Whether to verify the Redis configuration on each connection. required: store no messages in a server that evicts keys, or lacks appendonly yes and appendfsync always. skipped: for managed servers that disable CONFIG GET; you must verify their settings yourself.',
     ),
   })
   .prefault({});

@@ -39,10 +39,12 @@ export class RedisConnection {
   readonly #errors: ConnectionErrors;
   readonly #shaOf = new Map<string, string>();
   #reconnect: Timer | 'closed' | undefined;
+  #generation = 0;
 
   private constructor(redis: Redis, errors: ConnectionErrors, clock: Clock) {
     this.#redis = redis;
     this.#errors = errors;
+    redis.on('connect', () => this.#generation++);
     // ioredis stops reconnecting when a round through the Sentinels fails, or is interrupted by a failover.
     redis.on('end', () => {
       if (this.#reconnect === 'closed') return;
@@ -106,6 +108,11 @@ export class RedisConnection {
       throw new StorageError('UNAVAILABLE', text, { cause });
     }
     return new RedisConnection(redis, errors, clock);
+  }
+
+  /** Changes with each new connection, before that carries a command. */
+  get generation(): number {
+    return this.#generation;
   }
 
   async call(command: string, ...args: (string | number | Buffer)[]): Promise<RedisReply> {

@@ -30,9 +30,9 @@ export interface RedisStorageOptions extends ExternalStorageOptions {
   /** The prefix of all keys, so that the server can be shared. Default `robustmq:`. */
   readonly prefix?: string;
   /**
-   * Whether to verify the server's settings at startup. Default `required`, because a server with eviction or without
-   * an append-only file loses acknowledged records. Use `skipped` for hosted servers that forbid CONFIG, and verify the
-   * settings yourself.
+   * Whether to verify the server's settings on each connection. Default `required`, because a server with eviction or
+   * without `appendfsync always` loses acknowledged records. After a reconnect, appends fail with UNAVAILABLE until the
+   * settings are safe. Use `skipped` for hosted servers that forbid CONFIG, and verify the settings yourself.
    */
   readonly settingsCheck?: 'required' | 'skipped';
 }

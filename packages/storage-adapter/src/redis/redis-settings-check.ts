@@ -1,5 +1,6 @@
-// Checks a Redis server at startup, and rejects settings that would lose records silently.
+// Checks a Redis server, and rejects settings that would lose records silently.
 
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '../contract/errors.js';
 import {
@@ -29,8 +30,8 @@ export async function checkServer(connection: RedisConnection): Promise<void> {
   if (!acceptsWrites(info)) throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
 }
 
-/** Checks the eviction and persistence settings. Rejects with ENGINE_UNFIT. */
-export async function checkSettings(connection: RedisConnection, logger: Logger): Promise<void> {
+/** Checks the eviction and persistence settings. Rejects with ENGINE_UNFIT, or UNAVAILABLE without a response. */
+async function checkSettings(connection: RedisConnection): Promise<void> {
   const policy = await setting(connection, 'maxmemory-policy');
   if (policy !== 'noeviction')
     throw unfit(`maxmemory-policy is ${policy}: it would evict records when memory is low; set it to noeviction`);
@@ -38,13 +39,69 @@ export async function checkSettings(connection: RedisConnection, logger: Logger)
   if (appendOnly !== 'yes')
     throw unfit(`appendonly is ${appendOnly}: a restart would lose minutes of records; set it to yes`);
   const sync = await setting(connection, 'appendfsync');
-  if (sync !== 'always' && sync !== 'everysec')
-    throw unfit(`appendfsync is ${sync}: records are flushed at unpredictable times; set it to always or everysec`);
-  const loss =
-    sync === 'always'
-      ? 'a failover may lose what a replica has not received'
-      : 'a power loss may lose two seconds of acknowledged records, and a failover may lose what a replica has not received';
-  logger.warn({ engine: 'redis', appendfsync: sync }, `storage in redis is of class bounded-loss: ${loss}`);
+  if (sync !== 'always')
+    throw unfit(`appendfsync is ${sync}: a power failure would lose acknowledged records; set it to always`);
+}
+
+/**
+ * Checks the settings once for each connection, because a failover or a restart can lead to the same data with other
+ * settings.
+ */
+export class SettingsCheck {
+  readonly #connection: RedisConnection;
+  readonly #logger: Logger;
+  #safeGeneration: number;
+  #running: Promise<void> | undefined;
+  #problem: string | undefined;
+
+  private constructor(connection: RedisConnection, logger: Logger, safeGeneration: number) {
+    this.#connection = connection;
+    this.#logger = logger;
+    this.#safeGeneration = safeGeneration;
+  }
+
+  /** Checks the first connection. Rejects with ENGINE_UNFIT or UNAVAILABLE. */
+  static async start(connection: RedisConnection, logger: Logger): Promise<SettingsCheck> {
+    const { generation } = connection;
+    await checkSettings(connection);
+    return new SettingsCheck(connection, logger, generation);
+  }
+
+  /** Whether the current connection has passed the check. */
+  get isSafe(): boolean {
+    return this.#safeGeneration === this.#connection.generation;
+  }
+
+  /** Why the last check has found the server unsafe. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Rejects with UNAVAILABLE, which is retryable, because the operator can correct the settings at any time. */
+  async run(): Promise<void> {
+    this.#running ??= this.#check().finally(() => {
+      this.#running = undefined;
+    });
+    await this.#running;
+    if (!this.isSafe) throw new StorageError('UNAVAILABLE', 'redis: the connection was lost');
+  }
+
+  async #check(): Promise<void> {
+    const { generation } = this.#connection;
+    try {
+      await checkSettings(this.#connection);
+    } catch (cause) {
+      if (!(cause instanceof StorageError) || cause.code !== 'ENGINE_UNFIT') throw cause;
+      const problem = `appends are refused, because ${errorMessage(cause)}`;
+      if (problem !== this.#problem) this.#logger.warn({ engine: 'redis' }, problem);
+      this.#problem = problem;
+      await this.#connection.probe().catch(() => {}); // leaves a replica, as a rejected append would
+      throw new StorageError('UNAVAILABLE', problem, { cause });
+    }
+    if (this.#problem !== undefined) this.#logger.info({ engine: 'redis' }, 'the settings of redis are safe again');
+    this.#problem = undefined;
+    this.#safeGeneration = generation;
+  }
 }
 
 /** Warns if Sentinel monitors the server, which shows as subscribers on the hello channel. */
@@ -60,6 +117,8 @@ async function setting(connection: RedisConnection, name: string): Promise<strin
   try {
     reply = await connection.call('CONFIG', 'GET', name);
   } catch (cause) {
+    if (cause instanceof StorageError && (cause.code === 'UNAVAILABLE' || cause.code === 'UNKNOWN_OUTCOME'))
+      throw new StorageError('UNAVAILABLE', cause.message, { cause });
     const text = `its setting ${name} cannot be read; allow CONFIG GET, or set storage.redis.settings_check to skipped and check the settings yourself`;
     throw unfit(text, cause);
   }

@@ -1,7 +1,7 @@
 // `config check`: finds every configuration error that would fail startup, and TLS files that do not work. It neither
 // starts the server nor writes files.
-// If a server is running on the same data directory, the command reads its stored settings and rules, and does
-// not report its ports as conflicts. No other server is contacted.
+// If a server is running on the same data directory, the command reads its stored settings and rules, checks its
+// Redis, and does not report its ports as conflicts. No other server is contacted.
 
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import {
@@ -24,11 +24,12 @@ import { checkCertificates } from '../../node/certificate-files.js';
 import type { AppIdentity } from '../../node/node.js';
 import { withRunningAddresses } from '../../node/running-server.js';
 import { metaClientFor } from '../../rpc-clients/create-meta-client.js';
+import { isRetryable } from '../../rpc-clients/retry-until-ready.js';
 import { withMetadata } from '../../rpc-clients/with-metadata-client.js';
 import { isError } from '../../settings/findings.js';
 import { overrideWarning } from '../../settings/node-settings.js';
 import { explainUnreachable } from '../meta/meta-role.js';
-import { withSetting } from '../storage/open-storages.js';
+import { checkRedis, withSetting } from '../storage/open-storages.js';
 import { filesInUrl, warningLogger } from './configuration-warnings.js';
 import { checkPlugins } from './plugins.js';
 import { validateSettings } from './validate-settings.js';
@@ -111,6 +112,12 @@ export async function checkConfig(
         context,
       ),
     );
+    // The running server may be an earlier release that accepts other settings, so that a restart would fail.
+    if (problems.length === 0 && (await readRunningServer(path).catch(() => undefined)) !== undefined)
+      await checkRedis(stored.config).catch((error: unknown) => {
+        if (isRetryable(error)) warnings.add(`the settings of Redis were not checked: ${errorMessage(error)}`);
+        else problems.push(errorMessage(error));
+      });
     for (const warning of [...warnings, overrideWarning(loaded, stored.config), ...(await storedRuleWarnings(stored))])
       if (warning !== undefined) print(`warning: ${warning}`);
   }

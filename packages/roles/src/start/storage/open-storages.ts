@@ -6,12 +6,14 @@ import { BULK_WINDOW_BYTES } from '@robustmq/meta-raft/internal';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { LevelShardStorage, parseOffset, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import {
   ExternalShardStorage,
   openPostgresStorage,
   openRedisStorage,
   openS3Storage,
+  type RedisStorageOptions,
 } from '@robustmq/storage-adapter/external';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerClaim } from '../../broker-election/active-broker-election.js';
@@ -156,12 +158,8 @@ async function openStorage(
       await chmod(directory, 0o750).catch(() => {}); // it does not exist yet, or another user owns it
       return await LevelShardStorage.open({ directory }, deps);
     }
-    case 'redis': {
-      const { url = '', settings_check: settingsCheck } = storage.redis; // validation requires a url
-      const { sentinels: addresses, sentinel_username: username, sentinel_password: password } = storage.redis;
-      const sentinel = addresses.length === 0 ? undefined : { addresses, username, password };
-      return await openRedisStorage({ url, sentinel, prefix: namespaces.redis, settingsCheck }, deps);
-    }
+    case 'redis':
+      return await openRedisStorage({ ...redisAccess(config), prefix: namespaces.redis }, deps);
     case 's3': {
       // validation requires a bucket
       const { bucket = '', endpoint, region, access_key_id: id, secret_access_key: secret } = storage.s3;
@@ -181,6 +179,22 @@ async function openStorage(
     default:
       return unreachable(type);
   }
+}
+
+function redisAccess({ storage: { redis } }: Config): RedisStorageOptions {
+  const { url = '', settings_check: settingsCheck } = redis; // validation requires a url
+  const { sentinels: addresses, sentinel_username: username, sentinel_password: password } = redis;
+  return { url, settingsCheck, sentinel: addresses.length === 0 ? undefined : { addresses, username, password } };
+}
+
+/** Connects to Redis as a start does, if the broker uses it, and writes nothing. Errors: StorageError, CONFIG_INVALID. */
+export async function checkRedis(config: Config): Promise<void> {
+  const { type, rules } = config.storage;
+  if (type !== 'redis' && (!otherStorages(config).has('redis') || rules.includes('-redis'))) return;
+  const storage = await openRedisStorage(redisAccess(config), { logger: nullLogger }).catch((error: unknown) => {
+    throw withSetting(error, 'storage.redis');
+  });
+  await storage.close();
 }
 
 function openRemoteJournal(
