@@ -9,6 +9,7 @@
 //   - The opening batch holds the producer table as of the end of the merged segments. The table could not be rebuilt
 //     later, because the merge may drop the producers' batches.
 
+import { getHeapStatistics } from 'node:v8';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BatchCursor } from '../batch/batch-decoder.js';
@@ -19,8 +20,11 @@ import { JournalError } from '../model/errors.js';
 import { readWholeSegment, type WholeSegmentDeps } from '../replica/read-whole-segment.js';
 import { Segment, type SegmentName, tempFileName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-file-handles.js';
+import { type KeyScan, SupersededRecords } from './superseded-records.js';
 
 const WRITE_BYTES = 1024 * 1024;
+/** The share of the heap that the keys of one merge may take. */
+const KEYS_HEAP_SHARE = 1 / 16;
 
 export interface SegmentMergerDeps extends WholeSegmentDeps {
   readonly indexIntervalBytes: number;
@@ -46,8 +50,7 @@ export interface MergeInput {
 }
 
 interface Survey {
-  /** The offset of the latest record of each key. */
-  readonly newest: ReadonlyMap<string, number>;
+  readonly superseded: SupersededRecords;
   readonly lastOffset: number;
   readonly producers: Buffer;
 }
@@ -70,8 +73,9 @@ export class SegmentMerger {
     const last = at(segments, segments.length - 1);
     const isNext = (segment: Segment, i: number) => i === 0 || segment.baseOffset >= at(segments, i - 1).endOffset;
     assert(segments.every(isNext), 'segments are merged in order');
-    const survey = await this.#survey(isUnneeded ? [last] : segments);
+    const survey = await this.#survey(isUnneeded ? [last] : segments, { isByKey: !isUnneeded });
     const { producers } = survey;
+    assert(isUnneeded !== undefined || skipped.length === 0, 'a merge by key reads every segment');
     const isKept = recordFilter(input, survey);
     const merged = new Segment(name, first.baseOffset);
     merged.startIndex(indexIntervalBytes);
@@ -95,20 +99,24 @@ export class SegmentMerger {
     return merged;
   }
 
-  async #survey(segments: readonly Segment[]): Promise<Survey> {
-    const newest = new Map<string, number>();
+  async #survey(segments: readonly Segment[], { isByKey }: { readonly isByKey: boolean }): Promise<Survey> {
     let lastOffset = -1;
-    const producers = new StoredProducers(this.#deps.producersMax);
-    for (const segment of segments) {
-      for await (const { header, batch } of this.#batchesOf(segment)) {
-        producers.take(header, batch);
-        for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
-          if (cursor.key !== undefined) newest.set(cursor.key, cursor.offset);
-          lastOffset = cursor.offset;
+    let producers = new StoredProducers(this.#deps.producersMax);
+    const scan: KeyScan = async (visit) => {
+      producers = new StoredProducers(this.#deps.producersMax);
+      for (const segment of segments) {
+        for await (const { header, batch } of this.#batchesOf(segment)) {
+          producers.take(header, batch);
+          if (header.kind !== 'records') continue;
+          for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
+            if (isByKey) visit(cursor.key);
+            lastOffset = cursor.offset;
+          }
         }
       }
-    }
-    return { newest, lastOffset, producers: producers.encode() };
+    };
+    const superseded = await SupersededRecords.find(scan, getHeapStatistics().heap_size_limit * KEYS_HEAP_SHARE);
+    return { superseded, lastOffset, producers: producers.encode() };
   }
 
   async *#batchesOf(segment: Segment): ReturnType<typeof readWholeSegment> {
@@ -126,10 +134,12 @@ interface LiveRecords {
 
 type RecordFilter = (record: BatchCursor, timestampMs: number) => boolean;
 
-function recordFilter({ isUnneeded, expiredBeforeMs }: MergeInput, { newest, lastOffset }: Survey): RecordFilter {
+/** The filter must be called once for each record, in order. */
+function recordFilter({ isUnneeded, expiredBeforeMs }: MergeInput, { superseded, lastOffset }: Survey): RecordFilter {
   if (isUnneeded) return ({ offset }) => offset === lastOffset || !isUnneeded(offset);
-  return ({ key, offset, isTombstone }, timestampMs) =>
-    !(isTombstone && timestampMs < expiredBeforeMs) && (key === undefined || newest.get(key) === offset);
+  let position = 0;
+  return ({ isTombstone }, timestampMs) =>
+    !superseded.has(position++) && !(isTombstone && timestampMs < expiredBeforeMs);
 }
 
 function liveRecords({ timestampMs }: BatchHeader, batch: Buffer, isKept: RecordFilter): LiveRecords {
