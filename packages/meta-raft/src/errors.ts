@@ -20,7 +20,7 @@ export const META_ERRORS = {
   OVERLOADED: { next: 'later', when: 'a queue, size or request limit is reached; retry later' },
   NO_SPACE: {
     next: 'later',
-    when: 'the metadata disk is full, or too many files are open; nothing was done, and writes resume when that ends',
+    when: 'the metadata disk is full, or too many files are open, or the memory has no room for the data of an etcd client; nothing was done, and writes resume when that ends',
   },
   COMPACTED: { next: 'never', when: 'the revision was compacted; list the keys again and resume from that revision' },
   FUTURE_REVISION: { next: 'never', when: 'the revision is in the future' },

@@ -21,6 +21,7 @@ export interface MetaNodeDeps {
   readonly signal?: AbortSignal;
   readonly onProgress?: (text: string | undefined) => void;
   readonly locatePeer?: (node: number) => string | undefined;
+  readonly isLowOnMemory?: () => boolean;
   readonly transport?: PeerTransport;
   readonly introductions?: Introductions;
   readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;

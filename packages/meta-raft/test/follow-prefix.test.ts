@@ -27,13 +27,48 @@ it('yields the keys, then a change made before the watch began, and ends when ab
   expect((await waiting).done).toBe(true);
 });
 
-it('reads all pages at one revision', async () => {
-  const keys = Array.from({ length: 1_001 }, (_, i) => `p/${1_000 + i}`);
-  const { meta, next } = await following(keys);
+const MANY = Array.from({ length: 2_001 }, (_, i) => `p/${1_000 + i}`);
+
+it.each(['deletion', 'put'])('yields one revision although a page is ahead of the watch by a %s', async (change) => {
+  const { meta, next } = await following(MANY);
+  const { range, watch } = meta;
+  let release = () => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  jest.spyOn(meta, 'watch').mockImplementation(async function* (...args) {
+    await released;
+    yield* watch(...args);
+  });
+  jest.spyOn(meta, 'range').mockImplementation(async (selector, options) => {
+    const page = await range(selector, options);
+    if (options?.after === undefined) {
+      await meta.put('p/0', 'before the first page');
+      await (change === 'put' ? meta.put('p/9', 'new') : meta.delete('p/2500'));
+    } else if (page.kvs.length < 1_000) setImmediate(release);
+    return page;
+  });
+  const { keys } = await next();
+  expect(keys.sort()).toEqual((await range({ prefix: 'p/' })).kvs.map(({ key }) => key));
+});
+
+it('catches up although the history is compacted during the read, and then only watches', async () => {
+  const { clock, meta, next } = await following(MANY);
   const { range } = meta;
-  jest.spyOn(meta, 'range').mockImplementationOnce((...args) => range(...args).finally(() => meta.delete('p/2000')));
-  expect((await next()).keys).toEqual(keys);
-  expect((await next()).changes).toEqual(['-p/2000']);
+  let pages = 0;
+  jest.spyOn(meta, 'range').mockImplementation(async (...args) => {
+    if (++pages > 3) throw new MetaError('INVALID', 'the keys are read again');
+    const page = await range(...args);
+    for (const key of [`p/0${pages}`, 'other', 'other']) await meta.put(key, 'new');
+    await meta.delete(`p/100${pages}`);
+    await clock.advanceAndSettle(0);
+    if (pages > 1) await meta.compact(); // the watch starts after the first page
+    return page;
+  });
+  const { keys } = await next();
+  expect(keys.sort()).toEqual((await range({ prefix: 'p/' })).kvs.map(({ key }) => key));
+  await meta.put('p/later', 'new');
+  expect((await next()).changes).toEqual(['+p/later']);
 });
 
 it('yields the difference after a compaction, even if the next read fails', async () => {

@@ -93,3 +93,20 @@ it('reports each leader and each vacancy to an observer, and the current leader 
     expect(await observer.next()).toEqual({ done: false, value });
   expect((await observeLeader(meta, { key: 'leader' }).next()).value).toEqual(bob);
 });
+
+it('a leader whose watch falls behind the history stays the leader, and still notices a deletion', async () => {
+  const { clock, meta, leading, candidate } = election();
+  const ann = candidate('ann');
+  const { watch } = ann.client;
+  jest.spyOn(ann.client, 'watch').mockImplementationOnce(async function* (...args) {
+    for (let i = 0; i < 3; i++) await meta.put('other', 'new');
+    await meta.compact();
+    yield* watch.apply(ann.client, args);
+  });
+  await ann.elected;
+  await clock.advanceAndSettle(1);
+  expect(leading()).toEqual(['ann']);
+  await meta.delete('leader');
+  await clock.advanceAndSettle(1);
+  expect(leading()).toEqual([]);
+});

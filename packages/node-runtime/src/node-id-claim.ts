@@ -164,6 +164,7 @@ async function waitUntilDeleted(
       if (events.some(({ type }) => type === 'delete')) return;
     }
   } catch (error) {
+    if (error instanceof MetaError && error.code === 'COMPACTED') return; // the caller reads the key again
     if (!limit.signal.aborted || signal?.aborted) throw error;
   } finally {
     limit.end();

@@ -15,6 +15,7 @@ import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 import { versionFromWire } from './etcd-response-codec.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
 import type { WatchBatch } from './meta-client-interface.js';
+import { IDENTITY_KEYS } from './request-id-headers.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcWatchInit {
@@ -162,6 +163,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const metadata = endpoints.metadata();
     // Without this header, a member that is stalled or has no leader would accept the watch but send no events.
     metadata.set(REQUIRE_LEADER_KEY, 'true');
+    metadata.set(IDENTITY_KEYS.client, 'watch'); // exempts it from the limit for other etcd clients
     const call = endpoint.watch.watch(metadata);
     call.on('data', (response: WatchResponse) => this.#receive(call, response));
     call.on('error', (failure: ServiceError) =>

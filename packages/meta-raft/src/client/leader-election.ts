@@ -9,7 +9,7 @@ import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { retry } from '@robustmq/stdx/retry';
-import { check } from '../errors.js';
+import { check, MetaError } from '../errors.js';
 import { toTtlMs } from './call-to-command-mapping.js';
 import { type FollowPrefixOptions, followKeys, type PrefixUpdate } from './follow-keys.js';
 import { LeaseRenewer } from './lease-renewer.js';
@@ -97,8 +97,19 @@ async function changed(
   meta: MetaClient,
   { key, after, signal }: { readonly key: string; readonly after: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  for await (const { events } of meta.watch({ key }, { fromRevision: after + 1, signal }))
-    if (events.length > 0) return;
+  for (let revision = after; ; ) {
+    try {
+      for await (const { events } of meta.watch({ key }, { fromRevision: revision + 1, signal }))
+        if (events.length > 0) return;
+      return;
+    } catch (error) {
+      if (!(error instanceof MetaError) || error.code !== 'COMPACTED') throw error;
+      const now = await meta.range({ key }, { signal });
+      // A lower revision means that the service was restored from a snapshot.
+      if (now.revision < revision || !now.kvs.some(({ modRevision }) => modRevision <= after)) return;
+      revision = now.revision;
+    }
+  }
 }
 
 export interface ObserveLeaderOptions extends FollowPrefixOptions {

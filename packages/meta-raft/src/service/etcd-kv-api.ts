@@ -46,6 +46,7 @@ export function createKvService(context: ServiceContext): KVServer {
       return rangeAnswerToWire(answer, responseHeader(context));
     }),
     put: unary(async (request, call): Promise<PutResponse> => {
+      context.quota?.assertMayStore(call.metadata);
       const { answer, revision } = await one(putFromWire(request), identityOf(call));
       const message = answerToWire(expectAnswer(answer, 'put'), responseHeader(context, revision));
       return responseOf(message.response, 'responsePut');
@@ -57,6 +58,7 @@ export function createKvService(context: ServiceContext): KVServer {
     }),
     txn: unary(async (request, call): Promise<TxnResponse> => {
       const transaction = transactionFromWire(request);
+      if ([...everyOperation(transaction)].some(({ op }) => op === 'put')) context.quota?.assertMayStore(call.metadata);
       const result = isReadOnly(transaction)
         ? await transact(transaction, {})
         : await transact(transaction, identityOf(call));

@@ -20,6 +20,7 @@ import { identityOf, unary } from './unary-handler.js';
 export function createLeaseService(context: ServiceContext): LeaseServer {
   return {
     leaseGrant: unary(async (request, call): Promise<LeaseGrantResponse> => {
+      context.quota?.assertMayStore(call.metadata);
       const id = request.ID === '0' ? String(context.prng.between(1, 2 ** 48)) : request.ID;
       const body = { kind: 'grant-lease', id, ttlMs: toTtlMs(request.TTL) } as const;
       const granted = accepted(await context.access.propose({ body, ...identityOf(call) }), 'lease-granted');

@@ -15,6 +15,7 @@ import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 class LoneGroup {
   readonly state = new MetaState();
   readonly compactions: number[] = [];
+  duringProposal = () => {};
   #index = 0;
   #leadership: Leadership = { role: 'follower', term: 1, leader: undefined };
   #listener: (leadership: Leadership) => void = () => {};
@@ -30,6 +31,7 @@ class LoneGroup {
       if (this.#leadership.role !== 'leader' || onlyInTerm !== this.#leadership.term) {
         throw new MetaError('NOT_LEADER', 'not this term');
       }
+      this.duringProposal();
       const result = this.#apply(payload);
       if (result.kind === 'compacted') this.compactions.push(this.state.versions.compactedRevision);
       return result;
@@ -112,6 +114,20 @@ describe('HistoryCompactor', () => {
     expect(versionsKept(versions)).toBeLessThan(12_000); // of 60,000
     expect(versionsKept(versions)).toBeGreaterThan(5_000);
     expect(group.compactions.length).toBeLessThan(100); // not one for every write
+    compactor.close();
+  });
+
+  it('keeps up with writers that add more during a command than it would compact', async () => {
+    const { group, clock, compactor } = start({ bytesMax: 3 * MiB });
+    group.lead({ role: 'leader', term: 2 });
+    const sizes: number[] = [];
+    group.duringProposal = () => {
+      if (sizes.push(group.state.versions.historyBytes) <= 12) group.put(60, 120); // 2 MiB
+    };
+    group.put(100, 120);
+    await clock.advanceAndSettle(0);
+    expect(sizes.length).toBeGreaterThan(12);
+    expect(Math.max(...sizes)).toBeLessThan(8 * MiB);
     compactor.close();
   });
 

@@ -100,16 +100,20 @@ export class HistoryCompactor {
   async #compact(): Promise<void> {
     if (this.#isCompacting || this.#term === undefined) return;
     this.#isCompacting = true;
-    await this.#compactTo(this.#due());
+    await this.#compactDue();
     this.#isCompacting = false;
   }
 
-  /** Proposes compaction up to a revision, split into several commands. Never rejects. */
-  async #compactTo(upTo: number): Promise<void> {
+  /** Proposes compaction of what is due, split into several commands. Never rejects. */
+  async #compactDue(): Promise<void> {
     const { replication, versions, logger } = this.#deps;
+    let upTo = this.#due();
+    let leftBytes = versions().historyBytes;
     while (this.#term !== undefined && versions().compactedRevision < upTo) {
       const { compactedRevision: from, historyBytes } = versions();
-      const next = versions().revisionLeaving(historyBytes - BYTES_PER_COMMAND);
+      // What was written during the last command is compacted in addition, or fast writers would outrun the commands.
+      leftBytes = Math.min(leftBytes, historyBytes) - BYTES_PER_COMMAND;
+      const next = versions().revisionLeaving(leftBytes);
       const body = { kind: 'compact', revision: Math.min(upTo, next) } as const;
       try {
         // time 0 leaves the state's time unchanged
@@ -120,6 +124,7 @@ export class HistoryCompactor {
         return;
       }
       if (versions().compactedRevision <= from) return; // rejected, so a retry would not help
+      if (versions().historyBytes > this.#options.bytesMax) upTo = this.#due();
     }
   }
 }

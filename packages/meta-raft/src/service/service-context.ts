@@ -4,6 +4,7 @@ import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { RequestLimits } from '../client/call-to-command-mapping.js';
 import type { StateAccess } from '../client/state-access-interface.js';
 import type { ResponseHeader } from '../gen/etcdserverpb/rpc.js';
+import type { EtcdClientQuota } from './etcd-client-quota.js';
 import type { StorageAccess } from './maintenance-storage-interface.js';
 import type { ClusterAccess } from './membership-operations-interface.js';
 
@@ -50,6 +51,8 @@ export interface ServiceContext {
   readonly secret?: string | undefined;
   /** Logs rejected joins, because this node's operator may not see the rejected node's log. */
   readonly refusals?: RateLimitedLog;
+  /** Shared by all groups of a node. Absent for an in-memory state. */
+  readonly quota?: EtcdClientQuota;
   readonly limits: RequestLimits;
   readonly clock: Clock;
   /** Generates lease ids. */

@@ -27,6 +27,11 @@ function heapBytesOf(version: CompactKeyVersion): number {
   return VERSION_BYTES + version.bytes;
 }
 
+/** Estimates the heap that a key's latest version needs. It includes the version that a deletion would add. */
+function liveBytesOf(version: CompactKeyVersion | undefined): number {
+  return version && isLive(version) ? heapBytesOf(version) + VERSION_BYTES : 0;
+}
+
 /**
  * The in-memory MVCC store. It holds every version since the last compaction, indexed by key for reads and by revision
  * for watches.
@@ -50,6 +55,7 @@ export class MvccStore {
   #revision = 1;
   #compactedRevision = 0;
   #liveKeys = 0;
+  #liveBytes = 0;
   /** The estimated heap usage of the versions in #changes. */
   #historyBytes = 0;
   /** The loaded versions that are not in #keys yet. */
@@ -72,6 +78,11 @@ export class MvccStore {
   /** The number of existing keys. */
   get liveKeys(): number {
     return this.#liveKeys;
+  }
+
+  /** The estimated heap that the existing keys need. */
+  get liveBytes(): number {
+    return this.#liveBytes;
   }
 
   /** The estimated heap usage of the changes since the last compaction. */
@@ -209,6 +220,7 @@ export class MvccStore {
     const indexNewest = (): void => {
       if (newest === undefined) return;
       this.#keys.append(newest.key, newest);
+      this.#liveBytes += liveBytesOf(newest);
       if (isLive(newest)) this.#liveKeys++;
       else this.#deleted.append(newest.key, true);
     };
@@ -263,6 +275,7 @@ export class MvccStore {
     const before = this.#keys.get(draft.key);
     const version = new CompactKeyVersion(draft, crc, before);
     this.#keys.set(version.key, version);
+    this.#liveBytes += liveBytesOf(version) - liveBytesOf(before);
     const existed = before !== undefined && isLive(before);
     if (isLive(version)) this.#deleted.delete(version.key);
     else this.#deleted.set(version.key, true);

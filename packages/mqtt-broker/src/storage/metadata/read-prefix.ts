@@ -11,7 +11,6 @@ export async function readPrefix(
     meta,
     { prefix },
     {
-      isSnapshot: false,
       signal: undefined,
       onPage: ({ kvs }) => {
         for (const { key, value } of kvs) entries.set(key.slice(prefix.length), value);

@@ -20,6 +20,7 @@ import { cachedProbe } from '../../health/cached-probe.js';
 import { DISK_ADVICE } from '../../health/disk-monitor.js';
 import { ETCD_ALARMS, MetadataWriteHealth } from '../../health/metadata-write-health.js';
 import { followMovedVoters, publishAddress } from '../../join/follow-moved-voters.js';
+import { heapLimitBytes } from '../../memory/memory-monitor.js';
 import { closeOnRecovery, type MetaStatus, type Node, pathOf, runsRole } from '../../node/node.js';
 import { knownMetaEndpoints, metaClientFor, peerAccess } from '../../rpc-clients/create-meta-client.js';
 import type { MetadataStatus } from '../../status/status-descriptions.js';
@@ -103,6 +104,9 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       rpc,
       signal,
       onProgress: node.steps.progress,
+      heapBytes: heapLimitBytes(),
+      isLowOnMemory: () =>
+        (node.facts.cluster?.memoryAlarms.pressure() ?? node.memory?.pressure ?? 'normal') !== 'normal',
       ...(record && { locatePeer: followMovedVoters(record, node, started.signal) }),
     },
   ).catch(async (error: unknown) => {
