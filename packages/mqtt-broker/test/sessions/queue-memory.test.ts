@@ -33,7 +33,7 @@ it.each([
   await using broker = await TestBroker.start({ engine: { inflightMax: 1 } });
   const stalled = await broker.connect();
   await stalled.subscribe(filter, { qos: 1 });
-  // Their copies are encoded after the message is queued, and so are cached in it.
+  // Their frames are cached in the queued message.
   const readers = [await broker.connect({ version: 4 }), await broker.connect({ version: 4 })];
   for (const reader of readers) await reader.subscribe('#', { qos: 0 });
   const publisher = await broker.connect();
@@ -43,6 +43,7 @@ it.each([
     if (n % 50 === 0) await broker.idle();
   }
   await broker.idle();
+  await broker.advance('1s');
   const { queuedBytes, messagesDropped } = broker.broker.stats;
   expect(messagesDropped.queueFull).toBe(0);
   const before = usedBytes();
@@ -51,6 +52,30 @@ it.each([
   const freed = before - usedBytes();
   expect(freed).toBeGreaterThan(queuedBytes / 3);
   expect(freed).toBeLessThan(queuedBytes + MiB / 4);
+});
+
+it.each([
+  ['clean', {}],
+  ['persistent', { cleanStart: false, properties: { sessionExpiryInterval: 60 } }],
+])('Unacknowledged messages of a share group retain no other traffic in a %s session', async (_, fields) => {
+  await using broker = await TestBroker.start();
+  const stalled = await broker.connect({ clientId: 'stalled', keepAlive: 0, ...fields });
+  await stalled.subscribe('$share/g/alarms', { qos: 1 });
+  const reader = await broker.connect({ version: 4 });
+  await reader.subscribe('telemetry', { qos: 0 });
+  const publisher = await broker.connect();
+  for (let n = 0; n < 1000; n++) {
+    publisher.publish({ topicName: 'alarms', qos: 1, payload: Buffer.from(`alarm ${n}`) });
+    await broker.idle();
+    for (const fill of [1, 2]) publisher.publish({ topicName: 'telemetry', qos: 0, payload: Buffer.alloc(3000, fill) });
+  }
+  await broker.idle();
+  await broker.advance('1s');
+  expect(stalled.pending).toHaveLength(1000);
+  const before = usedBytes();
+  for (const packet of stalled.pending) if (packet.type === 'publish') stalled.puback(packet.packetId);
+  await broker.idle();
+  expect(before - usedBytes()).toBeLessThan(2 * MiB);
 });
 
 it('The pacing of a connection takes as little memory with high packet ids as with low ones', () => {

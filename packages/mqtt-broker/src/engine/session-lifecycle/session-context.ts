@@ -99,6 +99,10 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     return clientKind(this.clientId).limitsOwnInflight ? undefined : this.#broker.inflightMemory;
   }
 
+  get copier(): PersistentSessionDeliveryDeps['copier'] {
+    return this.#broker.queueBudget.copier;
+  }
+
   get stats(): PersistentSessionDeliveryDeps['stats'] {
     return this.#broker.stats;
   }

@@ -209,8 +209,12 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     const { message, terms, at } = assignment;
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment must have QoS 1 or 2');
-    message.ownTightly(); // may be reassigned later
+    this.#deps.queueBudget.copier.own(message, this); // may be reassigned later
     return outcomeOf(assignment, sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this));
+  }
+
+  ownTightly(): void {
+    for (const { message } of this.assignments()) message.ownTightly();
   }
 
   beginHandshake({ message, assignment }: Waiting, qos: 1 | 2): number {

@@ -89,6 +89,7 @@ import {
 } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { withStreamOffset } from './stream-offset-property.js';
+import type { TightCopier } from './tight-copier.js';
 
 export interface PersistentSessionDeliveryDeps {
   readonly clientId: string;
@@ -98,6 +99,7 @@ export interface PersistentSessionDeliveryDeps {
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
   /** Undefined if the client limits its messages in flight itself. */
   readonly inflightMemory: InflightMemory | undefined;
+  readonly copier: TightCopier;
   readonly stats: DeliveryStats;
   readonly clock: Clock;
   readonly reader: CachedPageReader;
@@ -370,7 +372,7 @@ export class PersistentSessionDelivery
     if (link === undefined || (kind === 'replay' ? this.replayCapacity(at) : this.assignmentCapacity) === 0)
       return 'refused';
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
-    message.ownTightly(); // may be reassigned later
+    this.#deps.copier.own(message, this); // may be reassigned later
     return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
   }
 
@@ -385,9 +387,14 @@ export class PersistentSessionDelivery
     assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
     const link = this.#link;
     if (link === undefined || link.port.isLeaving || this.#isResending || this.#clientQuota === 0) return 'full';
-    message.ownTightly();
+    this.#deps.copier.own(message, this);
     const outcome = this.#send(link, { message, terms, at: undefined, assignment: undefined });
     return outcome === 'tooLarge' ? 'dropped' : 'taken';
+  }
+
+  ownTightly(): void {
+    for (const entry of this.#sendState?.inflight.values() ?? [])
+      (entry.message ?? openAssignmentOf(entry)?.message)?.ownTightly();
   }
 
   // Retained messages, and their order among the stored ones.

@@ -11,6 +11,7 @@ import { OutboundMemoryPool } from '../../network/buffers/outbound-memory-pool.j
 import { SMALL_BYTES_MAX } from '../../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { QueueSizes } from './queue-sizes.js';
+import { TightCopier } from './tight-copier.js';
 
 /** Overhead of one queue entry, in bytes. */
 const ENTRY_BYTES = 128;
@@ -21,6 +22,7 @@ const NO_BURSTS: QueueBurstPolicy = { burstBytes: 0, isByteLimitSet: true, isMes
 export class QueueMemoryBudget {
   readonly kinds: BackpressureKinds;
   readonly bursts: QueueBurstPolicy;
+  readonly copier: TightCopier;
   readonly sizes = new QueueSizes();
   /** The payload for which a large message is counted, because a download may replace it by an equal one. */
   readonly #largePayloads = new Map<OutgoingMessage, Buffer>();
@@ -47,6 +49,7 @@ export class QueueMemoryBudget {
   ) {
     this.kinds = kinds;
     this.bursts = bursts;
+    this.copier = new TightCopier(kinds.queues.clock);
     this.#sockets = sockets;
     this.bytesMax = bytesMax;
     this.#backlog = new BackpressureGate(kinds.queues, { bytesMax, messagesMax: Number.POSITIVE_INFINITY });
@@ -88,7 +91,7 @@ export class QueueMemoryBudget {
       if (largest === undefined) return 'full';
       largest.dropOldest();
     }
-    message.ownTightly();
+    message.own();
     if (message.payload.length > SMALL_BYTES_MAX && !message.isQueued)
       while (this.bytes >= this.bytesMax || !this.#sockets.downloads.accepts(message.payload))
         if (!this.dropForLarge(message, queueBytes)) return 'full';
@@ -156,5 +159,6 @@ export class QueueMemoryBudget {
 
   close(): void {
     this.#backlog.close();
+    this.copier.close();
   }
 }

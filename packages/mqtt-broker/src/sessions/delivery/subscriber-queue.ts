@@ -57,6 +57,8 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
   /** Set by the first push(). */
   #who: QueueOwner | undefined;
   #largePayloads = 0;
+  /** The number of push() calls since ownTightly(). */
+  #pushed = 0;
   memoryBytes = 0;
   sizeClass = NO_CLASS;
 
@@ -150,11 +152,18 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     this.#who = who;
     this.#waiting.push(item);
     this.#count(message, 1);
+    this.#pushed++;
+    queueBudget.copier.own(message, this);
     queueBudget.sizes.update(this);
     this.#backlog.add(bytes);
     if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // no space for another of this size
     queueBudget.pauseIfFull(message, this.#backlog);
     return 'waits';
+  }
+
+  ownTightly(): void {
+    for (let i = Math.max(0, this.length - this.#pushed); i < this.length; i++) this.at(i)?.message.ownTightly();
+    this.#pushed = 0;
   }
 
   dropOldest(): void {

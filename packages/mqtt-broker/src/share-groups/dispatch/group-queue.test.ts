@@ -4,6 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { type GroupAssignment, rejectionOf } from '../../sessions/delivery/delivery-interfaces.js';
+import { TightCopier } from '../../sessions/delivery/tight-copier.js';
 import { createShareStrategy } from '../../sessions/routing/share-strategy.js';
 import { SharedGroup } from '../../sessions/routing/shared-group.js';
 import type { Reread } from '../jobs/group-message.js';
@@ -22,7 +23,13 @@ async function groupWithRetries(retries: number, others = 0) {
   const inboxes = { canTake: () => true, offer: (_: unknown, one: GroupAssignment) => sent.push(one) && 'taken' };
   const wake = () => queue.dispatchWaiting();
   const source = { name, group, canReread: true, reread, settle, assign: () => {}, onCursorMoved: () => {}, wake };
-  const deps = { clock, logger: { warn }, inboxes, stats: { discards: { record } } };
+  const deps = {
+    clock,
+    logger: { warn },
+    inboxes,
+    jobMemory: { copier: new TightCopier(clock) },
+    stats: { discards: { record } },
+  };
   const node = { isPaused: false, bufferedBytes: 0, scheduled: others, ...nodeLimitsOf(256 * MiB) };
   const queue: GroupQueue = new GroupQueue(source as never, deps as never, node);
   queue.configure({ group: 'g', retryDelayMs: 1000 });

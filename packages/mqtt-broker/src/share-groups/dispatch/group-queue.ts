@@ -794,6 +794,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.history.save(item, { state: 'dead', failure });
     this.#schedule.onEnded(item);
     if (this.#keys?.settled(item)) this.#wakeSoon();
+    item.message.ownTightly();
     const letter = { item, failure, progress: { isAdded: false }, bytes: item.message.heldBytes };
     // Dead letters are stored in order, so one waits behind the others.
     const mustWait =
@@ -1078,11 +1079,15 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   #countBuffered({ message }: Pick<GroupMessage, 'message'>, change: 1 | -1): void {
-    message.ownTightly();
+    if (change === 1) this.#deps.jobMemory.copier.own(message, this);
     if (message.publishedAtMs === 0) message.stamp(this.#deps.clock.wallTime());
     this.#buffered.messages += change;
     this.#buffered.bytes += change * message.heldBytes;
     this.#node.bufferedBytes += change * message.memoryBytes;
+  }
+
+  ownTightly(): void {
+    for (const item of this.waiting()) if (item.isLoaded) item.message.ownTightly();
   }
 
   /** Yields the messages that wait with their payload. */

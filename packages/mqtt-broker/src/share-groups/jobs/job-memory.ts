@@ -4,10 +4,12 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { TightCopier } from '../../sessions/delivery/tight-copier.js';
 
 interface JobMemoryDeps {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly copier: TightCopier;
   readonly options: { readonly queuedBytesMax: number; readonly queuedNodeBytesMax: number };
 }
 
@@ -24,6 +26,10 @@ export class JobMemory {
   constructor(deps: JobMemoryDeps) {
     this.#deps = deps;
     this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
+  }
+
+  get copier(): TightCopier {
+    return this.#deps.copier;
   }
 
   /** A handler gets a copy of its job, so the jobs then take half of the node's limit. */
