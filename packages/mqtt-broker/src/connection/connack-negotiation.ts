@@ -64,9 +64,8 @@ export function negotiateConnack(
             ...(connect.clientId === clientId ? {} : { assignedClientIdentifier: clientId }),
             maximumPacketSize: Math.min(limits.packetBytesMax, ANNOUNCED_PACKET_BYTES_MAX),
             // Paho for Java resumes a session with the aliases of its previous connection, and can then never publish again.
-            ...(limits.topicAliasMaximum === 0 || !connect.cleanStart
-              ? {}
-              : { topicAliasMaximum: limits.topicAliasMaximum }),
+            // It keeps an earlier offer if the property is absent, so 0 is sent too.
+            topicAliasMaximum: connect.cleanStart ? limits.topicAliasMaximum : 0,
           },
   };
 }

@@ -33,7 +33,7 @@ export class TopicAliases {
     if (topicName === undefined) {
       // Paho for Java 1.2.5 uses aliases whenever they are offered, and resends a message without its topic.
       const why = packet.dup
-        ? 'of a resent message belongs to an earlier connection; for such clients, set mqtt.limits.max_inbound_topic_aliases = 0'
+        ? 'of a resent message belongs to an earlier connection; the client must resend it with its topic, or discard it'
         : 'was used before it was bound to a topic';
       throw new MqttError('TOPIC_ALIAS_INVALID', `topic alias ${alias} ${why}`, {
         clause: 'MQTT5 §3.3.2.3.4',

@@ -2,7 +2,6 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { CONNECTION_OPTIONS } from '../../src/limits/option-tables.js';
 import type { TransportReceiver } from '../../src/network/transport/transport.js';
 import { encodeConnect, PINGREQ } from '../../src/protocol/encode.js';
 import type { ConnectPacket } from '../../src/protocol/packets.js';
@@ -372,7 +371,7 @@ describe('Topic aliases', () => {
   it('are not offered to a client that may resend packets, but still accepted from it', async () => {
     await using broker = await start();
     const client = await broker.connect({ clientId: 'meter', cleanStart: false });
-    expect(client.connack.properties?.topicAliasMaximum).toBeUndefined();
+    expect(client.connack.properties?.topicAliasMaximum).toBe(0); // Paho keeps an earlier offer if it is absent
     await client.subscribe('t');
     for (const topicName of ['t', '']) {
       client.publish({ topicName, payload: `to "${topicName}"`, properties: { topicAlias: 8 } });
@@ -380,12 +379,12 @@ describe('Topic aliases', () => {
     }
   });
 
-  it('of an earlier connection are rejected with the setting that prevents them', async () => {
+  it('of an earlier connection are rejected with what the client must do', async () => {
     await using broker = await start();
     const client = await broker.connect();
     client.publish({ topicName: '', qos: 1, dup: true, properties: { topicAlias: 1 } });
     const { properties } = await client.receive('disconnect');
-    expect(properties?.reasonString).toContain(`${CONNECTION_OPTIONS.topicAliasMaximum.setting} = 0`);
+    expect(properties?.reasonString).toContain('the client must resend it with its topic, or discard it');
   });
 
   // [MQTT-3.2.2-17]

@@ -198,10 +198,10 @@ describe('The topic alias maximum of the server', () => {
     expect(client.isOpen).toBe(true);
   });
 
-  it('is 0 if not announced, so an alias causes 0x94 [MQTT-3.2.2-18]', async () => {
+  it('can be 0, so that an alias causes 0x94 [MQTT-3.2.2-18]', async () => {
     await using broker = await start({ limits: { topicAliasMaximum: 0 } });
     const client = await broker.connect();
-    expect(client.connack.properties?.topicAliasMaximum).toBeUndefined();
+    expect(client.connack.properties?.topicAliasMaximum).toBe(0);
     client.publish({ topicName: 't', properties: { topicAlias: 1 } });
     expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.topicAliasInvalid);
     await client.closed;
