@@ -48,6 +48,28 @@ it.each([1, 2])('Clean Start on node %d replaces a session with one of the same 
   await expect(cluster.connect(target, { ...device, clientId: 'new' })).rejects.toThrow('low on memory');
 });
 
+it('a delayed will is retained if it was stored before the alarm, and otherwise waits for its end', async () => {
+  const connect = (name: string) =>
+    cluster.connect(broker, {
+      clientId: name,
+      will: { ...will(name), topicName: name, retain: true, delaySeconds: 1 },
+    });
+  const retained = async (clientId: string): Promise<string[]> => {
+    for (let i = 0; i < 24; i++) await cluster.pass(250);
+    cluster.memoryPressure.clear();
+    const reader = await cluster.connect(broker, { clientId });
+    reader.subscribe('#');
+    await cluster.pass(100);
+    return reader.payloads.toSorted();
+  };
+  const [before, during] = [await connect('before'), await connect('during')];
+  await cluster.during(before.drop());
+  cluster.memoryPressure.set(1, 'high');
+  await cluster.during(during.drop());
+  expect(await retained('first')).toEqual(['before']);
+  expect(await retained('second')).toEqual(['before', 'during']);
+});
+
 it.each(['high', 'critical'] as const)(
   'at %s, bridges, due delayed messages and the will of a known topic are retained',
   async (level) => {

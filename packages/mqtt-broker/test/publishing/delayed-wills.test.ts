@@ -54,6 +54,23 @@ it('waits for room among the delayed messages, and keeps its due time', async ()
   expect(payloadsOf(watcher)).toEqual(['offline']);
 });
 
+it.each(['$delayed/1/state', 'state'])(
+  'does not follow what its client publishes to %s while it waits for room',
+  async (topicName) => {
+    await using broker = await TestBroker.start({ engine: { delayedMessagesMax: 1 } });
+    const watcher = await watcherOf(broker);
+    await broker.broker.publish({ topicName: '$delayed/2/other', payload: 'other', qos: 1 });
+    (await broker.connect({ clientId: 'device', will: offline('$delayed/1/state') })).link.cut();
+    await broker.idle();
+    const device = await broker.connect({ clientId: 'device' });
+    await broker.advance('2s');
+    device.publish({ topicName, payload: 'online', qos: 1, retain: true });
+    await device.receive('puback');
+    for (let second = 0; second < 12; second++) await broker.advance('1s');
+    expect(payloadsOf(watcher)).toEqual(['online']);
+  },
+);
+
 it('is not published if its client loses the permission during the delay', async () => {
   const meta = createMemoryMeta();
   await using broker = await TestBroker.start({ meta });
