@@ -30,7 +30,8 @@ async function start(dataPath: string) {
   died.catch(() => {});
   cleanups.push(() => server.end('SIGKILL'));
   const { mqtt, grpc = '' } = await server.ready();
-  return { server, peak, url: `mqtt://${mqtt}`, grpc, survives: (work) => Promise.race([work, died]) };
+  const survives = <T>(work: Promise<T>) => Promise.race([work, died]);
+  return { server, peak, url: `mqtt://${mqtt}`, grpc, survives };
 }
 
 it('stays within its memory, serves a healthy client, restarts, and lets the operator delete what they left', async () => {
@@ -41,10 +42,11 @@ it('stays within its memory, serves a healthy client, restarts, and lets the ope
   await dashboard.client.subscribeAsync('orders', { qos: 2 });
   const shop = await connect(first.url, { clientId: 'shop', protocolVersion: 5, reconnectPeriod: 0 });
   shop.on('error', () => {}); // the server is killed
-  const sent = [];
+  const sent: string[] = [];
   const order = async () => {
-    sent.push(labelledPayload(`order ${sent.length}`, 100 + (sent.length % 7) * 3000));
-    await shop.publishAsync('orders', sent.at(-1), { qos: 2 });
+    const payload = labelledPayload(`order ${sent.length}`, 100 + (sent.length % 7) * 3000);
+    sent.push(payload);
+    await shop.publishAsync('orders', payload, { qos: 2 });
   };
 
   const loads = [];
