@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
+import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
 import { expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { fetchJson } from './fetch-json.js';
@@ -47,4 +48,20 @@ it('repeats a request whose idle connection the service has closed', async () =>
   });
   for (let i = 1; i <= 4; i++) expect(await service.ask()).toBe(i);
   expect(resets).toBeGreaterThan(0);
+});
+
+it.each([
+  ['gzip', gzipSync],
+  ['X-Gzip', gzipSync],
+  ['deflate', deflateSync],
+  ['br', brotliCompressSync],
+])('reads a response in %s, which it did not ask for, up to the size limit', async (encoding, compress) => {
+  let body = Buffer.alloc(0);
+  using service = await serve((_, response) => response.writeHead(200, { 'content-encoding': encoding }).end(body));
+  body = compress('"allow"');
+  expect(await service.ask()).toBe('allow');
+  body = compress('"allow"'.padEnd(101));
+  await expect(service.ask()).rejects.toMatchObject({ message: 'a response of more than 100 bytes' });
+  body = Buffer.from('"allow"');
+  await expect(service.ask()).rejects.toMatchObject({ message: 'a response that is not JSON' });
 });

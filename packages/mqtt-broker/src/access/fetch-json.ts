@@ -5,6 +5,7 @@
 
 import http, { type IncomingMessage, type RequestOptions } from 'node:http';
 import https from 'node:https';
+import { brotliDecompressSync, unzipSync } from 'node:zlib';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { withBasicAuth } from '@robustmq/stdx/url-secrets';
@@ -13,6 +14,13 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 
 /** Some firewalls refuse a request without a User-Agent. */
 const HEADERS = { 'user-agent': 'node', 'accept-encoding': 'identity' } as const;
+/** A key set in an object store may be stored compressed, and is then sent so whatever the request accepts. */
+const DECOMPRESSORS = new Map<string | undefined, (bytes: Buffer, options: { maxOutputLength: number }) => Buffer>([
+  ['gzip', unzipSync],
+  ['x-gzip', unzipSync],
+  ['deflate', unzipSync],
+  ['br', brotliDecompressSync],
+]);
 const UNTRUSTED_CERTIFICATE = /self.signed certificate|unable to (get|verify) .*certificate/;
 
 /** The service gave no usable response. */
@@ -97,12 +105,20 @@ async function jsonOf(response: IncomingMessage, bytesMax: number): Promise<unkn
   let bytes = 0;
   for await (const chunk of response) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new ServiceError(`a response of more than ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw tooLarge(bytesMax);
     chunks.push(chunk);
   }
+  const received = Buffer.concat(chunks);
+  const decompress = DECOMPRESSORS.get(response.headers['content-encoding']?.toLowerCase());
   try {
-    return JSON.parse(new TextDecoder().decode(Buffer.concat(chunks))); // strips a byte-order mark
-  } catch {
+    const body = decompress?.(received, { maxOutputLength: bytesMax }) ?? received;
+    return JSON.parse(new TextDecoder().decode(body)); // strips a byte-order mark
+  } catch (error) {
+    if (fieldOf(error, 'code') === 'ERR_BUFFER_TOO_LARGE') throw tooLarge(bytesMax);
     throw new ServiceError('a response that is not JSON');
   }
+}
+
+function tooLarge(bytesMax: number): ServiceError {
+  return new ServiceError(`a response of more than ${bytesMax} bytes`);
 }

@@ -23,7 +23,9 @@ export function mockHttp(respond: (request: MockRequest) => Promise<MockResponse
     const end = (body = '') =>
       respond({ url, body, signal }).then(
         ({ status: statusCode, body: value }) =>
-          onResponse(Object.assign([Buffer.from(JSON.stringify(value ?? null))], { statusCode, destroy() {} })),
+          onResponse(
+            Object.assign([Buffer.from(JSON.stringify(value ?? null))], { statusCode, headers: {}, destroy() {} }),
+          ),
         (error: unknown) => sent.emit('error', error),
       );
     return Object.assign(sent, { end });
