@@ -61,6 +61,8 @@ export class BrokerInstance implements AsyncDisposable {
   readonly reloadable: Reloadable[] = [];
   /** The active broker while this instance is on standby, with its MQTT address. */
   activeBroker: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
+  /** Whether this instance has been on standby for the active broker of another node. */
+  hasStoodBy = false;
   /** The brokers that keep this instance on standby, because it cannot reach them. */
   unreachableBrokers: readonly number[] = [];
   /** The journal nodes to which the link is too slow for the appends. Undefined if no append uses the network. */

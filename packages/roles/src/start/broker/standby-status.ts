@@ -32,7 +32,7 @@ export class StandbyStatus {
 
   /** Called repeatedly while the node is on standby. */
   enter({ why, activeBroker, unreachable = [] }: StandbyReason): void {
-    const { health, clock, log } = this.#node;
+    const { health, clock, config, log } = this.#node;
     const instance = this.#instance;
     health.standBy(why);
     // Not `listening:`, which a script may take as the sign that clients can connect.
@@ -40,10 +40,11 @@ export class StandbyStatus {
       log.info(`listening on standby: ${describePorts(listeningNode(this.#node))}`);
     this.#hasLoggedPorts = true;
     instance.unreachableBrokers = unreachable;
+    instance.hasStoodBy ||= activeBroker !== undefined && activeBroker !== config.node_id;
     if (activeBroker !== instance.activeBroker?.node) {
       instance.activeBroker = activeBroker === undefined ? undefined : { node: activeBroker };
       this.#polls = 0;
-      void recordStandbyBridges(this.#node, this.#node.config, this.#meta);
+      void recordStandbyBridges(this.#node, config, this.#meta);
     }
     if (!instance.activeBroker || this.#polls === POLLS_MAX || clock.now() - this.#polledMs < POLL_INTERVAL_MS) return;
     this.#polledMs = clock.now();
