@@ -7,6 +7,7 @@ import { TestBroker, type TestClient } from '../../src/testing/index.js';
 const DEVICES = 40;
 const MESSAGES = 600;
 const WINDOW = 500;
+const SMALL_WINDOW = 200;
 const range = (count: number): string[] => Array.from({ length: count }, (_, n) => `${n}`);
 const persistent = (clientId: string) =>
   ({ clientId, cleanStart: false, keepAlive: 0, properties: { sessionExpiryInterval: 3600 } }) as const;
@@ -30,15 +31,23 @@ async function drain(broker: TestBroker, client: TestClient): Promise<string[][]
 }
 
 /** A sixteenth of this memory holds about 13,000 messages in flight, and half of that is common to all clients. */
-const start = () => TestBroker.start({ memoryLimitBytes: 64 * MiB, engine: { inflightMax: WINDOW } });
+const start = (engine = { inflightMax: WINDOW }) => TestBroker.start({ memoryLimitBytes: 64 * MiB, engine });
 
-async function stallFleet(broker: TestBroker, { filter = 'fleet', isClean = false } = {}): Promise<TestClient[]> {
+async function connectFleet(
+  broker: TestBroker,
+  { name = 'device', count = DEVICES, filter = 'fleet', isClean = false } = {},
+): Promise<TestClient[]> {
   const fleet: TestClient[] = [];
-  for (const n of range(DEVICES)) {
-    const device = await broker.connect(isClean ? { keepAlive: 0 } : persistent(`device-${n}`));
+  for (const n of range(count)) {
+    const device = await broker.connect(isClean ? { keepAlive: 0 } : persistent(`${name}-${n}`));
     await device.subscribe(filter.replace('%', n), { qos: 1 });
     fleet.push(device);
   }
+  return fleet;
+}
+
+async function stallFleet(broker: TestBroker, options?: Parameters<typeof connectFleet>[1]): Promise<TestClient[]> {
+  const fleet = await connectFleet(broker, options);
   await publish(broker, 'fleet', MESSAGES);
   return fleet;
 }
@@ -110,6 +119,55 @@ describe('With a fleet that has stopped answering', () => {
     expect(backend.pending).toHaveLength(16);
     for (const n of range(DEVICES)) await broker.connect({ clientId: `device-${n}`, cleanStart: true });
     await broker.advance('1s');
+    expect(backend.pending).toHaveLength(WINDOW);
+  });
+
+  it('a client that waits for a full batch gets it once those sessions are offline', async () => {
+    await using broker = await start();
+    const backend = await connectBackend(broker);
+    const fleet = await stallFleet(broker);
+    await publish(broker, 'readings', WINDOW);
+    for (const device of fleet) device.link.cut();
+    await broker.advance('1s');
+    expect(backend.pending).toHaveLength(WINDOW);
+  });
+
+  it('a backend keeps its window beside offline sessions that had acknowledged large batches', async () => {
+    await using broker = await start({ inflightMax: SMALL_WINDOW });
+    const backend = await connectBackend(broker);
+    const fleet = await connectFleet(broker, { count: 100 });
+    await publish(broker, 'fleet', SMALL_WINDOW / 2);
+    for (const device of fleet) await drain(broker, device);
+    await publish(broker, 'fleet', SMALL_WINDOW);
+    for (const device of fleet) device.link.cut();
+    await publish(broker, 'readings', 2 * SMALL_WINDOW);
+    expect((await drain(broker, backend)).map(({ length }) => length)).toEqual([SMALL_WINDOW, SMALL_WINDOW]);
+  });
+
+  it('a second fleet that stops answering leaves a full window for a backend that connects then', async () => {
+    await using broker = await start();
+    await stallFleet(broker);
+    await connectFleet(broker, { name: 'second', filter: 'second' });
+    await publish(broker, 'second', MESSAGES);
+    const backend = await connectBackend(broker);
+    await publish(broker, 'readings', WINDOW);
+    expect(backend.pending).toHaveLength(WINDOW);
+  });
+
+  it('sessions that leave one by one with a full window stay within the limit, and leave the reserve', async () => {
+    await using broker = await start();
+    const fleet = await stallFleet(broker);
+    for (const device of fleet) device.link.cut();
+    let total = 0;
+    for (const n of range(DEVICES)) {
+      const device = await broker.connect(persistent(`device-${n}`));
+      await broker.idle();
+      total += publishesOf(device).length;
+      device.link.cut();
+    }
+    expect(total).toBeLessThan(14_000);
+    const backend = await connectBackend(broker);
+    await publish(broker, 'readings', WINDOW);
     expect(backend.pending).toHaveLength(WINDOW);
   });
 });

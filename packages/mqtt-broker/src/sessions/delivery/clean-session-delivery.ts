@@ -123,7 +123,10 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   #openAllowance(): InflightAllowance {
-    this.#allowance ??= new InflightAllowance(this.#deps.inflightMemory, this);
+    if (this.#allowance === undefined) {
+      this.#allowance = new InflightAllowance(this.#deps.inflightMemory, this);
+      this.#allowance.onConnected();
+    }
     return this.#allowance;
   }
 

@@ -9,10 +9,13 @@
 //   | COMMON_SHARE              | to every session                                                               |
 //   | RESUMED_SHARE             | before the first ack of a late connection that began with messages in flight   |
 //   | PROVEN_SHARE              | within twice the most messages that were in flight at one of the client's acks |
-//   | the limit                 | before the first ack of any other late connection                              |
+//   | halfway to the limit      | before the first ack of any other late connection, from the total at its start |
 //
 // A connection is *late* if it began when the total was above LATE_SHARE. A client that acknowledges in batches thus
 // gets a full window for its first batch, and keeps the window that it has shown to need.
+//
+// Offline sessions can hold any of these parts until they expire. So every session is also served while the connected
+// ones together have less than ONLINE_SHARE of what the offline ones leave.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
@@ -30,16 +33,20 @@ const LATE_SHARE = 1 / 4;
 const COMMON_SHARE = 1 / 2;
 const RESUMED_SHARE = 5 / 8;
 const PROVEN_SHARE = 3 / 4;
+/** Small, because the last devices of a failing fleet take this part again whenever another one goes offline. */
+const ONLINE_SHARE = 1 / 8;
 /** A client that waits for a full batch sends no ack that would resume its delivery. */
 const RETRY_MS = 1000;
 
 /** The total of a node, which all of its sessions share. */
 export interface InflightMemory {
   bytes: number;
+  /** The part of `bytes` that belongs to connected sessions. */
+  onlineBytes: number;
   readonly bytesMax: number;
   readonly ownMessages: number;
-  /** The total up to which a late connection is served. It leaves room for a full window under any limit. */
-  readonly lateBytesMax: number;
+  /** One full window. Only late connections may exceed the limit, and together by this much. */
+  readonly windowBytes: number;
   readonly clock: Clock;
   /** Called periodically for each client that waits. */
   readonly onWaiting: (clientId: string) => void;
@@ -50,8 +57,8 @@ export function createInflightMemory(
   { clock, onWaiting }: Pick<InflightMemory, 'clock' | 'onWaiting'>,
 ): InflightMemory {
   const ownMessages = Math.max(1, Math.min(OWN_MESSAGES, Math.floor(bytesMax / OWN_PARTS_MIN / TYPICAL_BYTES)));
-  const lateBytesMax = Math.max(bytesMax, bytesMax * PROVEN_SHARE + inflightMax * TYPICAL_BYTES);
-  return { bytes: 0, bytesMax, ownMessages, lateBytesMax, clock, onWaiting };
+  const windowBytes = inflightMax * TYPICAL_BYTES;
+  return { bytes: 0, onlineBytes: 0, bytesMax, ownMessages, windowBytes, clock, onWaiting };
 }
 
 /** Returns whether a connection that begins now is late. */
@@ -78,6 +85,7 @@ export class InflightAllowance {
   /** Negative while the session is within its own part. */
   #excessBytes: number;
   #provenMessages = 0;
+  #isOnline = false;
   /** The node's total up to which this connection is served before its first ack. 0 unless it is late. */
   #firstBytesMax = 0;
   #retry: Timer | undefined;
@@ -100,8 +108,9 @@ export class InflightAllowance {
   }
 
   get #hasRoom(): boolean {
-    const { bytes, bytesMax, ownMessages } = this.#node;
+    const { bytes, onlineBytes, bytesMax, ownMessages } = this.#node;
     if (this.#messages < ownMessages || bytes < bytesMax * COMMON_SHARE || bytes < this.#firstBytesMax) return true;
+    if (onlineBytes < (bytesMax - bytes + onlineBytes) * ONLINE_SHARE) return true;
     return this.#messages < this.#provenMessages && bytes < bytesMax * PROVEN_SHARE;
   }
 
@@ -110,11 +119,25 @@ export class InflightAllowance {
     const before = this.#excessBytes;
     this.#messages += sign;
     this.#excessBytes += sign * bytes;
-    this.#node.bytes += Math.max(0, this.#excessBytes) - Math.max(0, before);
+    const change = Math.max(0, this.#excessBytes) - Math.max(0, before);
+    this.#node.bytes += change;
+    if (this.#isOnline) this.#node.onlineBytes += change;
+  }
+
+  onConnected(): void {
+    this.#setOnline(true);
+  }
+
+  #setOnline(isOnline: boolean): void {
+    if (isOnline !== this.#isOnline) this.#node.onlineBytes += (isOnline ? 1 : -1) * Math.max(0, this.#excessBytes);
+    this.#isOnline = isOnline;
   }
 
   onLateConnection(): void {
-    const { bytesMax, lateBytesMax, ownMessages } = this.#node;
+    const { bytes, bytesMax, windowBytes, ownMessages } = this.#node;
+    // A whole fleet may be late, so it must leave room for those that connect after it.
+    const from = Math.min(bytes, bytesMax);
+    const lateBytesMax = from + Math.max((bytesMax - from) / 2, windowBytes);
     this.#firstBytesMax = this.#messages >= ownMessages ? bytesMax * RESUMED_SHARE : lateBytesMax;
   }
 
@@ -125,6 +148,7 @@ export class InflightAllowance {
   }
 
   onDisconnected(): void {
+    this.#setOnline(false);
     this.#firstBytesMax = 0;
     this.#retry?.cancel();
     this.#retry = undefined;

@@ -210,8 +210,9 @@ export class PersistentSessionDelivery
     this.#maybeRead();
   }
 
-  #resumeHandshakes(link: DeliveryLink, { window, inflight }: SendState): void {
+  #resumeHandshakes(link: DeliveryLink, { window, inflight, allowance }: SendState): void {
     window.open(link.port.receiveMaximum);
+    allowance?.onConnected();
     this.#resendQueue = [];
     for (const entry of inflight.inResendOrder()) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
@@ -288,7 +289,10 @@ export class PersistentSessionDelivery
     const allowance = inflightMemory && new InflightAllowance(inflightMemory, this);
     const inflight = new DurableInflight({ inflightMax, allowance, logStep, onPacketIdStored, onReleased }, from);
     const window = new SendWindow(inflight, inflightMax, this.#deps.stats);
-    if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
+    if (this.#link !== undefined) {
+      window.open(this.#link.port.receiveMaximum);
+      allowance?.onConnected();
+    }
     return { window, inflight, allowance };
   }
 
