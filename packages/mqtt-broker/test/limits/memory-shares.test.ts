@@ -90,12 +90,18 @@ describe('Subscriptions', () => {
     const careless = await broker.connect();
     const held = await granted(careless, deep);
     expect(held).toBeLessThan(200);
-    expect(await granted(await broker.connect(), ordinary('home', 1000))).toBe(1000);
-    expect(await granted(await broker.connect(), ordinary('second', 1000))).toBeLessThan(1000);
+    expect(await granted(await broker.connect(), ordinary('home', 2000))).toBe(2000);
+    expect(await granted(await broker.connect(), ordinary('second', 2000))).toBeLessThan(2000);
     expect(await granted(await broker.connect(), ordinary('device', 20))).toBe(20);
     await careless.unsubscribe(deep);
     expect(await granted(await broker.connect(), ordinary('third', 1000))).toBe(1000);
     expect(broker.broker.limits.countOf('node_subscriptions')).toBeGreaterThan(0);
+  });
+
+  it('fit at 100,000 for each 512 MiB, if a backend has one without wildcards for each device', async () => {
+    await using broker = await installation()((512 * MiB) / 20);
+    const filters = numbered(5000, (i) => `tenant/acme/devices/dev-${90_000 + i}/telemetry`);
+    expect(await granted(await broker.connect(), filters)).toBe(filters.length);
   });
 
   it('above the share are restored and renewed, and a set limit replaces the share', async () => {

@@ -5,6 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import { SESSION_OPTIONS } from '../../limits/option-tables.js';
+import { hasWildcard } from '../../protocol/topic-filter.js';
 import type { Session } from '../../sessions/state/session.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 
@@ -12,16 +13,19 @@ import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 export const OWN_SUBSCRIPTIONS = 1000;
 assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'the session limit must be higher');
 
-/** Each session may use this much regardless of the node's share, which is about 25 ordinary subscriptions. */
+/** Each session may use this much regardless of the node's share, which is about 40 ordinary subscriptions. */
 const OWN_BYTES = 32 * KiB;
 /** A session above `bytes`, which 1,000 ordinary subscriptions do not reach, may fill only this part of the share. */
 const LARGE_SESSION = { bytes: 2 * MiB, part: 3 / 4 } as const;
 
+/** A filter without wildcards is at most in its session's trie. The fixed size covers this many of its levels. */
+const EXACT_SLASHES = 4;
+
 /** The measured memory of a stored subscription. Each level is a node of a trie, and the metadata has a copy. */
 function bytesOf(topicFilter: string): number {
-  let bytes = 768 + 3 * topicFilter.length;
-  for (let at = topicFilter.indexOf('/'); at >= 0; at = topicFilter.indexOf('/', at + 1)) bytes += 160;
-  return bytes;
+  let slashes = hasWildcard(topicFilter) ? 0 : -EXACT_SLASHES;
+  for (let at = topicFilter.indexOf('/'); at >= 0; at = topicFilter.indexOf('/', at + 1)) slashes++;
+  return 640 + 3 * topicFilter.length + 160 * Math.max(0, slashes);
 }
 
 const beyondOwn = (bytes: number): number => Math.max(0, bytes - OWN_BYTES);
