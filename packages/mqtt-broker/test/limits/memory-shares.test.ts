@@ -67,6 +67,18 @@ describe('Retained messages', () => {
     expect(await retain(camera, 'other', picture('other', 1))).toBe(true);
   });
 
+  it('cannot outgrow the share by replacing small ones', async () => {
+    await using broker = await installation()(8 * MiB); // a share of 1 MiB
+    const camera = await broker.connect();
+    const names = numbered(30, (i) => `camera/${i}`);
+    for (const name of names) await retain(camera, name, Buffer.from('online'));
+    let accepted = 0;
+    for (const name of names) if (await retain(camera, name, picture(name, 100))) accepted++;
+    expect(accepted).toBe(16);
+    expect(await retain(camera, 'camera/0', picture('newer', 150))).toBe(true);
+    expect(await retain(camera, 'camera/29', Buffer.from('offline'))).toBe(true);
+  });
+
   it.each([0, 1] as const)('at the limit deliver and record a will at QoS %d', async (qos) => {
     await using broker = await installation()(MiB);
     const client = await broker.connect();

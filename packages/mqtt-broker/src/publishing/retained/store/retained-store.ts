@@ -90,6 +90,8 @@ interface TopicWrites {
 
 /** No limit refuses an update that grows by at most this much, so that the topics of a full store stay current. */
 const UPDATE_GROWTH_BYTES = 256;
+/** Beyond this many times the share of the memory, an update may at most double the size of its topic's message. */
+const GROWTH_SHARES = 1.5;
 
 export interface RetainedStoreDeps extends CompactedShardCacheDeps {
   readonly options: {
@@ -255,15 +257,16 @@ export class RetainedStore {
     return size > retainedMessagesMax || bytes > retainedBytesMax || this.#exceedsShare(size, bytes);
   }
 
-  #exceedsShare(size: number, bytes: number): boolean {
-    return bytes + size * ENTRY_BYTES > this.#deps.options.memoryShares.retainedBytes;
+  #exceedsShare(size: number, bytes: number, shares = 1): boolean {
+    return bytes + size * ENTRY_BYTES > this.#deps.options.memoryShares.retainedBytes * shares;
   }
 
   /**
    * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal or
    * a small update always fits. So does a presence entry, because a failed node's clients are known only by their entries.
    *
-   * The share of the memory limits only new topics, so that a store that was filled with more memory stays current.
+   * The share of the memory limits only new topics and much larger updates, so that a store that was filled with more
+   * memory stays current.
    *
    * `wasAdmitted`: the memory alarm has already admitted the message, as a delayed message.
    */
@@ -288,7 +291,10 @@ export class RetainedStore {
       this.refused++;
       return false;
     }
-    const hasRoom = replaced !== undefined || (size < retainedMessagesMax && !this.#exceedsShare(size, bytes));
+    const hasRoom =
+      replaced === undefined
+        ? size < retainedMessagesMax && !this.#exceedsShare(size, bytes)
+        : growth <= freed || !this.#exceedsShare(size, bytes, GROWTH_SHARES);
     if (isPresence || (hasRoom && bytes + growth <= retainedBytesMax)) return true;
     this.#sweep.expedite();
     this.refused++;
