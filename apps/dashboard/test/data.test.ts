@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Payload, TopicSummary } from '@robustmq/admin/api/v2';
+import type { Payload, TopicSummary } from '@robustmq/admin/api';
 import { clientOptions } from '../src/data/example-command-options.js';
 import { displayText } from '../src/data/payload-encoding.js';
 import { summaryOf } from '../src/data/payload-field-ranking.js';

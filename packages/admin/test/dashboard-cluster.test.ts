@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import type { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { StreamQuery } from '../src/api-schemas/v2/index.js';
+import { StreamQuery } from '../src/api-schemas/index.js';
 import { streamSources } from '../src/http-api/event-stream-sources.js';
 import { deleteSession } from '../src/operations/clients.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';

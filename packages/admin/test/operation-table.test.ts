@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
-import { Role } from '../src/api-schemas/v2/index.js';
+import { Role } from '../src/api-schemas/index.js';
 import { LoginSessions } from '../src/http-api/login-sessions.js';
 import { AuditLog } from '../src/operations/audit-log.js';
 import { Download } from '../src/operations/operation.js';

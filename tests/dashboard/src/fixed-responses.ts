@@ -1,5 +1,5 @@
 // The mock responses that are the same in every scene, by route. Each is validated against its schema.
-import * as api from '@robustmq/admin/api/v2';
+import * as api from '@robustmq/admin/api';
 import type { output, ZodType } from 'zod';
 import { DIAGNOSIS, TRACE } from './scenes.js';
 

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import * as api from '@robustmq/admin/api/v2';
+import * as api from '@robustmq/admin/api';
 import { checked, FIXED_RESPONSES } from './fixed-responses.js';
 import {
   clientOf,

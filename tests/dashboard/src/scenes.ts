@@ -19,7 +19,7 @@ import type {
   Trace,
   TraceEntry,
   WatchedTopic,
-} from '@robustmq/admin/api/v2';
+} from '@robustmq/admin/api';
 
 export interface Scene {
   readonly overview: Overview;

@@ -1,5 +1,5 @@
 // The client for the server's HTTP API. A path segment such as `{clientId}` is filled from the input.
-import { httpRequest } from '@robustmq/admin/api/v2/http-request';
+import { httpRequest } from '@robustmq/admin/api/http-request';
 import { asWarning } from '../format.js';
 import type { ErrorCode, Method, Preview, ProblemDetails, Result } from './api-types.js';
 

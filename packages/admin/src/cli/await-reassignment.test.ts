@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Reassignment } from '../api-schemas/v2/index.js';
+import type { Reassignment } from '../api-schemas/index.js';
 import { awaitReassignment } from './await-reassignment.js';
 
 const PENDING: Reassignment = {

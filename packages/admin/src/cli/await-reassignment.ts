@@ -5,7 +5,7 @@ import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import type { Reassignment } from '../api-schemas/v2/index.js';
+import type { Reassignment } from '../api-schemas/index.js';
 import { asLine } from './node-commands.js';
 
 const POLL_INTERVAL_MS = 1_000;

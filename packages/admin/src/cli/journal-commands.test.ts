@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { JournalNode } from '../api-schemas/v2/index.js';
+import type { JournalNode } from '../api-schemas/index.js';
 import { describeNode } from './journal-commands.js';
 
 const describeDrained = (fields: Partial<JournalNode>) =>

@@ -1,7 +1,7 @@
 // The `members` commands, and `meta snapshot`.
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
-import type { Member } from '../api-schemas/v2/index.js';
+import type { Member } from '../api-schemas/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { REMOVAL_FLAGS, YES_FLAG } from './config-flags.js';
 import { asLine, NODE_ARG } from './node-commands.js';

@@ -10,7 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { createPrivateFile } from '@robustmq/stdx/private-files';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { nodeDisk, writePrivateFileDurably } from '@robustmq/wal';
-import { ALL_ITEMS } from '../api-schemas/v2/common-fields.js';
+import { ALL_ITEMS } from '../api-schemas/common-fields.js';
 import { DryRunEnded } from '../client/admin-client.js';
 import {
   BATCH_PASSWORDS_MAX,

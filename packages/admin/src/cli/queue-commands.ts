@@ -2,7 +2,7 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { escapeLineBreaks, formatDuration } from '@robustmq/roles';
-import type { DeadLetter, DeadLetterList, Queue, RetryingJobList } from '../api-schemas/v2/index.js';
+import type { DeadLetter, DeadLetterList, Queue, RetryingJobList } from '../api-schemas/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { parseQueueFlags, QUEUE_FLAGS } from './queue-flags.js';

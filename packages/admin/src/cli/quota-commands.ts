@@ -1,7 +1,7 @@
 // The `quotas` commands.
 
 import { formatByteSize } from '@robustmq/stdx/byte-size';
-import type { QuotaAccount, QuotaUsage } from '../api-schemas/v2/index.js';
+import type { QuotaAccount, QuotaUsage } from '../api-schemas/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { table, timeText } from './text-output.js';
 

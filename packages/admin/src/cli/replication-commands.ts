@@ -3,7 +3,7 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import { formatByteSize, parseByteSize, sizeAmbiguity } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
-import type { Reassignment, StartedReassignment } from '../api-schemas/v2/index.js';
+import type { Reassignment, StartedReassignment } from '../api-schemas/index.js';
 import { awaitReassignment } from './await-reassignment.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';

@@ -3,7 +3,7 @@
 import { EXIT_CODES, RuntimeError, readConfigFile } from '@robustmq/node-runtime';
 import { checkFileToStore } from '@robustmq/node-runtime/internal';
 import type { z } from 'zod';
-import type { BrokerConfig, ConfigRevision } from '../api-schemas/v2/index.js';
+import type { BrokerConfig, ConfigRevision } from '../api-schemas/index.js';
 import { hasCode } from '../client/admin-client.js';
 import type { applySettings } from '../operations/stored-config-operations.js';
 import type { CommandContext } from './command-context.js';

@@ -2,7 +2,7 @@
 
 import { formatDuration } from '@robustmq/roles';
 import { formatByteSize } from '@robustmq/stdx/byte-size';
-import type { Stream } from '../api-schemas/v2/index.js';
+import type { Stream } from '../api-schemas/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { fields, table, timeText } from './text-output.js';
 

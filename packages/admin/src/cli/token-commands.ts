@@ -3,7 +3,7 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { durationAmbiguity, parseDuration } from '@robustmq/stdx/duration';
-import type { ApiToken } from '../api-schemas/v2/index.js';
+import type { ApiToken } from '../api-schemas/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';

@@ -3,7 +3,7 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import { isNotServing, type ServerStatus, type Terminal } from '@robustmq/roles';
 import type { z } from 'zod';
-import type { ErrorCode, ProblemDetails, Result, UnreachableNode } from '../api-schemas/v2/index.js';
+import type { ErrorCode, ProblemDetails, Result, UnreachableNode } from '../api-schemas/index.js';
 import type { Reports } from '../http-api/node-reports.js';
 import { isAuditWarning } from '../operations/audit-warning.js';
 import type { Operation } from '../operations/operation.js';

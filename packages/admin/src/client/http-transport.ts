@@ -9,7 +9,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { readTextFileSync } from '@robustmq/stdx/text-file';
-import { httpRequest, type Method, type ProblemDetails } from '../api-schemas/v2/index.js';
+import { httpRequest, type Method, type ProblemDetails } from '../api-schemas/index.js';
 import { Download } from '../operations/operation.js';
 import { ForeignResponse, OperationFailed, type Transport, timeoutOf } from './admin-client.js';
 

@@ -4,7 +4,7 @@
 import { stillStarting, unsupportedByVersion } from '@robustmq/node-runtime/internal';
 import type { Node } from '@robustmq/roles';
 import * as z from 'zod';
-import { type ProblemDetails, Role } from '../api-schemas/v2/index.js';
+import { type ProblemDetails, Role } from '../api-schemas/index.js';
 import { nodeServices } from '../operations/node-services.js';
 import type { Operation } from '../operations/operation.js';
 import { asOperationError } from '../operations/operation-error.js';

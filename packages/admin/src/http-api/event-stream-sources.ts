@@ -1,7 +1,7 @@
 // The parts of an event stream (event-stream.ts), and how each part detects changes.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Role, StreamEvents, TopicSummary } from '../api-schemas/v2/index.js';
+import type { Role, StreamEvents, TopicSummary } from '../api-schemas/index.js';
 import { findEvents } from '../operations/events.js';
 import { getMessageFlow, roundedRate } from '../operations/message-flow.js';
 import type { Services } from '../operations/operation.js';

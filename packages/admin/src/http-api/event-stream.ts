@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
-import { type Role, StreamEvents, StreamPart, StreamPing, StreamQuery } from '../api-schemas/v2/index.js';
+import { type Role, StreamEvents, StreamPart, StreamPing, StreamQuery } from '../api-schemas/index.js';
 import type { Caller } from '../operations/operation.js';
 import { asOperationError, OperationError } from '../operations/operation-error.js';
 import { checkRole } from '../operations/run-operation.js';

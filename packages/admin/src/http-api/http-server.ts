@@ -56,7 +56,7 @@ export function answerQueries(node: Node): NonNullable<Node['facts']['queries']>
   );
   const commands = onFirstUse(async () => {
     // Each step builds many schemas. Together they would stall the clients for up to 100 ms.
-    await import('../api-schemas/v2/index.js');
+    await import('../api-schemas/index.js');
     await nextTurn(node.clock);
     const cluster = await clusterOf(node);
     await nextTurn(node.clock);

@@ -5,7 +5,7 @@ import { TLSSocket } from 'node:tls';
 import { type Config, isLoopback } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
-import { CurrentUser, LoginRequest } from '../api-schemas/v2/index.js';
+import { CurrentUser, LoginRequest } from '../api-schemas/index.js';
 import { hashOfToken, TOKEN_PREFIX } from '../operations/api-token-store.js';
 import { OperationError } from '../operations/operation-error.js';
 import type { Identity, LoginSessions } from './login-sessions.js';

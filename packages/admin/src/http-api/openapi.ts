@@ -1,7 +1,7 @@
 // GET /openapi.json: the OpenAPI document of an API version, generated from the schemas of its routes.
 
 import * as z from 'zod';
-import { hasBody, ID_IN_QUERY } from '../api-schemas/v2/index.js';
+import { hasBody, ID_IN_QUERY } from '../api-schemas/index.js';
 import { Download } from '../operations/operation.js';
 import { type ApiVersion, defineRoute, type Route } from './route.js';
 

@@ -2,8 +2,8 @@
 
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
-import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
+import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
+import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/index.js';
 import { unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
 import {
   describeMissing,

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { NodeSummary } from '../api-schemas/v2/index.js';
+import type { NodeSummary } from '../api-schemas/index.js';
 import { alarmsOf, backupAlarms } from './alarms.js';
 
 const META = ['meta'];

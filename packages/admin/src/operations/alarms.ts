@@ -11,8 +11,8 @@ import {
   REPLICATION_ADVICE,
   withHosts,
 } from '@robustmq/roles';
-import { toTimestamp } from '../api-schemas/v2/common-fields.js';
-import type { Alarm, BackupStatus, NodeSummary } from '../api-schemas/v2/index.js';
+import { toTimestamp } from '../api-schemas/common-fields.js';
+import type { Alarm, BackupStatus, NodeSummary } from '../api-schemas/index.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { DROP_ADVICE, DROPS, sentence } from '../peer-queries/status-descriptions.js';
 

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
-import { AuditEntryList } from '../api-schemas/v2/index.js';
+import { PAGE, toTimestamp } from '../api-schemas/common-fields.js';
+import { AuditEntryList } from '../api-schemas/index.js';
 import { AuditLog } from './audit-log.js';
 import { defineOperation } from './operation.js';
 import { decodeCursor, firstPage } from './paging.js';

@@ -1,6 +1,6 @@
 import { reportBacklogs } from '@robustmq/roles';
 import * as z from 'zod';
-import { BacklogSummary } from '../api-schemas/v2/index.js';
+import { BacklogSummary } from '../api-schemas/index.js';
 import { defineOperation } from './operation.js';
 
 const TIMEOUT_MS = 4_000;

@@ -4,8 +4,8 @@ import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { BridgeMetadataStore, clusterBridgeProblems, clusterOrphans, type NodeBridges } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
-import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { Bridge, BridgeList, type OrphanedBridgeQueue } from '../api-schemas/v2/index.js';
+import { PAGE, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { Bridge, BridgeList, type OrphanedBridgeQueue } from '../api-schemas/index.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
@@ -22,7 +22,7 @@ const formerName = name.describe('The former name of the bridge.');
 export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number): Bridge => ({
   name: bridge.name,
   nodeId,
-  status: BRIDGE_STATES.toV2[bridge.state],
+  status: BRIDGE_STATES.toApi[bridge.state],
   retryInMs: bridge.nextMs,
   lastError: bridge.why,
   oldestQueuedMessageAgeMs: bridge.behindMs,

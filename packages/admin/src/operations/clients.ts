@@ -5,7 +5,7 @@ import { limitedSignal } from '@robustmq/node-runtime';
 import type { MissingNode } from '@robustmq/roles';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
-import { clientId, nodeId, PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { clientId, nodeId, PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import {
   Client,
   ClientList,
@@ -14,7 +14,7 @@ import {
   type Result,
   Session,
   SessionList,
-} from '../api-schemas/v2/index.js';
+} from '../api-schemas/index.js';
 import { type PeerQueryFanOut, unsearchedNodes, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
@@ -298,7 +298,7 @@ function toSummary(client: QueryResult<'clients'>['clients'][number], node: numb
     username: client.user,
     sessionNodeId: node,
     connected,
-    deliveryState: CLIENT_STATES.toV2[client.state],
+    deliveryState: CLIENT_STATES.toApi[client.state],
     remoteAddress: client.address,
     protocolVersion: client.mqtt,
     [connected ? 'connectedAt' : 'disconnectedAt']: toTimestamp(client.sinceMs),

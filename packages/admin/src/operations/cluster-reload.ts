@@ -1,7 +1,7 @@
 // The reload of all nodes. Each one reads its own files, and succeeds or fails by itself.
 
 import type { z } from 'zod';
-import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/v2/index.js';
+import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/index.js';
 import { attributedTo } from './node-sentence.js';
 import { type Context, defineOperation } from './operation.js';
 import { ReloadInput, reloadConfiguration } from './reload-configuration.js';

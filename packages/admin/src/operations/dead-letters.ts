@@ -1,8 +1,8 @@
 // The failed jobs of queues. Requests go to the group coordinator, so that only one node holds their index.
 
 import * as z from 'zod';
-import { PAGE, topicFilter } from '../api-schemas/v2/common-fields.js';
-import { ChangedDeadLetters, DeadLetter, DeadLetterList, RetryingJobList } from '../api-schemas/v2/index.js';
+import { PAGE, topicFilter } from '../api-schemas/common-fields.js';
+import { ChangedDeadLetters, DeadLetter, DeadLetterList, RetryingJobList } from '../api-schemas/index.js';
 import { deadLetterEnds } from '../peer-queries/inspection-query-schemas.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';

@@ -1,5 +1,5 @@
 import { nodeHosts, withHosts } from '@robustmq/roles';
-import { FaultTolerance } from '../api-schemas/v2/index.js';
+import { FaultTolerance } from '../api-schemas/index.js';
 import { defineOperation } from './operation.js';
 import { unavailable } from './operation-error.js';
 

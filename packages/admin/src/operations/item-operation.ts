@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { ALL_ITEMS, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
+import { ALL_ITEMS, type UnreachableNode } from '../api-schemas/common-fields.js';
 import { type Context, defineOperation, type Needs, type Operation } from './operation.js';
 import { requireItem } from './operation-error.js';
 

@@ -3,8 +3,8 @@
 import { listNodes } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import * as z from 'zod';
-import { PAGE } from '../api-schemas/v2/common-fields.js';
-import { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from '../api-schemas/v2/index.js';
+import { PAGE } from '../api-schemas/common-fields.js';
+import { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from '../api-schemas/index.js';
 import { plural, sentence } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';

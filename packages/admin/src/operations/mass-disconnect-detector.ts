@@ -3,8 +3,8 @@
 // The detector watches the cluster-wide client count rather than individual disconnects. So short-lived clients raise
 // no alarm, and neither do clients that move to another node.
 
-import { toTimestamp } from '../api-schemas/v2/common-fields.js';
-import type { Alarm } from '../api-schemas/v2/index.js';
+import { toTimestamp } from '../api-schemas/common-fields.js';
+import type { Alarm } from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { int, sentence } from '../peer-queries/status-descriptions.js';
 

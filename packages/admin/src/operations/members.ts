@@ -13,8 +13,8 @@ import {
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import { checkNodeRemoval, memberStateOf, quorumOf, readNodeRows } from '@robustmq/roles';
 import * as z from 'zod';
-import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
-import { LeadershipTransfer, Member, MemberList } from '../api-schemas/v2/index.js';
+import { nodeId, PAGE } from '../api-schemas/common-fields.js';
+import { LeadershipTransfer, Member, MemberList } from '../api-schemas/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { force, previewRemoval, type RemovalRequest, withRemovalLock } from './departure-guard.js';
 import { itemOperation } from './item-operation.js';

@@ -1,6 +1,6 @@
 // Counts the undelivered messages that a change would delete, in every kind of queue and on all nodes.
 
-import type { Preview } from '../api-schemas/v2/index.js';
+import type { Preview } from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';

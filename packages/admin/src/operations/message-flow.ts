@@ -1,8 +1,8 @@
 // Publishers, topics and subscribers, for the whole cluster, a branch or a topic.
 
 import * as z from 'zod';
-import { topicFilter, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { type ClientState, MessageFlow } from '../api-schemas/v2/index.js';
+import { topicFilter, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { type ClientState, MessageFlow } from '../api-schemas/index.js';
 import { firstLevel } from '../peer-queries/message-to-json.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';

@@ -2,8 +2,8 @@
 
 import { requestStop } from '@robustmq/node-runtime';
 import * as z from 'zod';
-import { nodeId } from '../api-schemas/v2/common-fields.js';
-import { ShutdownResult } from '../api-schemas/v2/index.js';
+import { nodeId } from '../api-schemas/common-fields.js';
+import { ShutdownResult } from '../api-schemas/index.js';
 import { reloadCluster } from './cluster-reload.js';
 import { lockForStop } from './departure-guard.js';
 import { defineOperation } from './operation.js';

@@ -5,7 +5,7 @@ import { CodedError, errorMessage, type NextStep } from '@robustmq/stdx/coded-er
 import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { z } from 'zod';
-import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
+import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } from '../api-schemas/common-fields.js';
 import { describeMissing } from '../peer-queries/status-descriptions.js';
 
 interface Details {

@@ -7,7 +7,7 @@ import type { Config } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
-import { type Method, Preview, Result, Role } from '../api-schemas/v2/index.js';
+import { type Method, Preview, Result, Role } from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { AuditKind } from './audit-log.js';
 

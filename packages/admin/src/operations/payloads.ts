@@ -1,4 +1,4 @@
-import type { Payload } from '../api-schemas/v2/index.js';
+import type { Payload } from '../api-schemas/index.js';
 import { payloadOf } from '../peer-queries/message-to-json.js';
 
 /** Converts a payload from the form that nodes exchange. */

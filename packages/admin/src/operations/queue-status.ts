@@ -1,8 +1,8 @@
 // Lists the declared queues, from the status of their share groups, and returns the history of their backlogs.
 
 import * as z from 'zod';
-import { toTimestamp, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { Queue, QueueHistory, QueueList, type ShareGroup } from '../api-schemas/v2/index.js';
+import { toTimestamp, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
+import { Queue, QueueHistory, QueueList, type ShareGroup } from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { mergeSteps, SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
 import { itemOperation } from './item-operation.js';

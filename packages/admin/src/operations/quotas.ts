@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { type QuotaAccount, QuotaAccountList } from '../api-schemas/v2/index.js';
+import { PAGE, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { type QuotaAccount, QuotaAccountList } from '../api-schemas/index.js';
 import { defineOperation } from './operation.js';
 import { invalidField } from './operation-error.js';
 

@@ -2,8 +2,8 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import * as z from 'zod';
-import { PAGE, topicFilter, topicName, toTimestamp } from '../api-schemas/v2/common-fields.js';
-import { DeletedMessages, RetainedMessage, RetainedMessageList } from '../api-schemas/v2/index.js';
+import { PAGE, topicFilter, topicName, toTimestamp } from '../api-schemas/common-fields.js';
+import { DeletedMessages, RetainedMessage, RetainedMessageList } from '../api-schemas/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { checkCount, expectedCount } from './expected-count.js';
 import { type Context, defineOperation } from './operation.js';

@@ -1,7 +1,7 @@
 // Runs an operation: checks the role, validates the input, applies the effect and writes the audit entry.
 
 import type { z } from 'zod';
-import type { Result, Role } from '../api-schemas/v2/index.js';
+import type { Result, Role } from '../api-schemas/index.js';
 import { type AuditKind, AuditLog } from './audit-log.js';
 import { auditWarning } from './audit-warning.js';
 import { type Caller, type Context, hasRole, type Needs, type Operation, type Services } from './operation.js';

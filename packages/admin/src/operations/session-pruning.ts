@@ -1,8 +1,8 @@
 // Deletes offline sessions in bulk. Each broker deletes its own, for a bounded time per request.
 
 import * as z from 'zod';
-import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { DeletedSessions } from '../api-schemas/v2/index.js';
+import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { DeletedSessions } from '../api-schemas/index.js';
 import { unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { describeQueued, previewDeletion, withCounts } from './message-deletion.js';

@@ -1,8 +1,8 @@
 // Shared subscriptions. Each broker reports its own members, and the backlogs if it is the group coordinator.
 
 import * as z from 'zod';
-import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { type ShareGroup, ShareGroupList } from '../api-schemas/v2/index.js';
+import { PAGE, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { type ShareGroup, ShareGroupList } from '../api-schemas/index.js';
 import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';

@@ -10,14 +10,8 @@ import {
   topicFilter,
   toTimestamp,
   toUnreachableNodes,
-} from '../api-schemas/v2/common-fields.js';
-import {
-  QueuedMessageList,
-  type StoredMessage,
-  Stream,
-  StreamList,
-  StreamMessageList,
-} from '../api-schemas/v2/index.js';
+} from '../api-schemas/common-fields.js';
+import { QueuedMessageList, type StoredMessage, Stream, StreamList, StreamMessageList } from '../api-schemas/index.js';
 import type { PeerMessage } from '../peer-queries/inspection-query-schemas.js';
 import { type PeerQueryFanOut, unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';

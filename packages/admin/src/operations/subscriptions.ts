@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { clientId, PAGE, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { type Subscription, SubscriptionList } from '../api-schemas/v2/index.js';
+import { clientId, PAGE, topicName, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { type Subscription, SubscriptionList } from '../api-schemas/index.js';
 import { requireClient } from './clients.js';
 import { defineOperation } from './operation.js';
 import { decodeCursor, pageOf } from './paging.js';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { HALF_CHARACTER, isWellFormed, timeInput, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { ApiToken, ApiTokenList, CreatedApiToken, Role } from '../api-schemas/v2/index.js';
+import { HALF_CHARACTER, isWellFormed, timeInput, toTimestamp, WHOLE_PAGE } from '../api-schemas/common-fields.js';
+import { ApiToken, ApiTokenList, CreatedApiToken, Role } from '../api-schemas/index.js';
 import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';

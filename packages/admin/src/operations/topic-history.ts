@@ -2,8 +2,8 @@
 
 import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
 import * as z from 'zod';
-import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { TopicHistory } from '../api-schemas/v2/index.js';
+import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { TopicHistory } from '../api-schemas/index.js';
 import { numberIn } from '../peer-queries/extract-payload-number.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { mergeSteps, SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';

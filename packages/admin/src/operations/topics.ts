@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import {
   LiveMessages,
   type Message,
@@ -8,7 +8,7 @@ import {
   TopicList,
   type TopicSampling,
   type TopicSummary,
-} from '../api-schemas/v2/index.js';
+} from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { type Context, defineOperation } from './operation.js';

@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import * as z from 'zod';
-import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/v2/index.js';
+import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/index.js';
 import { type PeerQueryFanOut, unsearchedNodes, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import { describeMissing } from '../peer-queries/status-descriptions.js';
 import { Download, defineOperation } from './operation.js';
@@ -177,7 +177,7 @@ export const listTraceEntries = defineOperation({
         id: `${first.node}-${entry.number}`,
         time: toTimestamp(entry.atMs),
         nodeId: first.node,
-        direction: TRACE_DIRECTIONS.toV2[entry.way],
+        direction: TRACE_DIRECTIONS.toApi[entry.way],
         clientId: entry.client,
         message: entry.way === 'broker' ? renameOutcomes(entry.say, OUTCOME_NAMES) : entry.say,
         topic: entry.topic,

@@ -1,7 +1,7 @@
 import { AccessStore, type User as StoredUser } from '@robustmq/mqtt-broker/access';
 import { assert } from '@robustmq/stdx/assert';
 import * as z from 'zod';
-import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { WHOLE_PAGE } from '../api-schemas/common-fields.js';
 import {
   DeletedUser,
   GeneratedPassword,
@@ -11,7 +11,7 @@ import {
   User,
   UserBatch,
   UserList,
-} from '../api-schemas/v2/index.js';
+} from '../api-schemas/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { ApiTokenStore } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';

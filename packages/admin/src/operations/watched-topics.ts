@@ -2,8 +2,8 @@
 
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
-import { PAGE, topicFilter, topicName, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
+import { PAGE, topicFilter, topicName, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/index.js';
 import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.js';

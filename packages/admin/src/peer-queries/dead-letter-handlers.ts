@@ -2,8 +2,8 @@
 
 import type { DeadLetter, RunningBroker } from '@robustmq/mqtt-broker';
 import { KiB } from '@robustmq/stdx/byte-size';
-import { toTimestamp } from '../api-schemas/v2/common-fields.js';
-import type { DeadLetterSummary } from '../api-schemas/v2/index.js';
+import { toTimestamp } from '../api-schemas/common-fields.js';
+import type { DeadLetterSummary } from '../api-schemas/index.js';
 import { messageOf } from './message-to-json.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 import { toRefusal } from './queue-change-handlers.js';

@@ -2,7 +2,7 @@
 
 import { CLIENT_DISCONNECTED } from '@robustmq/mqtt-broker/internal';
 import { commandOf } from '@robustmq/roles';
-import type { ClientState, PublishResult, Recommendation } from '../api-schemas/v2/index.js';
+import type { ClientState, PublishResult, Recommendation } from '../api-schemas/index.js';
 import type { BrokerEvent, DeliveryOutcome, PermissionChange } from './peer-query-schemas.js';
 
 export const int = (count: number): string => Math.round(count).toLocaleString('en');
