@@ -35,29 +35,41 @@ export function previousRelease(root) {
 }
 
 /** What decides whether to upgrade comes first. */
-const HEADINGS = ['Highlights', 'Security', 'Message loss', 'Added', 'Changed', 'Fixed'];
+const HEADINGS = ['Highlights', 'Security', 'Message loss', 'Removed', 'Added', 'Changed', 'Fixed'];
+/** The first sentence of a removal names what is removed, and the rest is its upgrade step. */
+const REMOVAL = /^(.+?)\. +\S/;
 
-/** Returns the lines of the pending changesets, grouped under their headings. Throws if a changeset has other text. */
-export function releaseNotes(root) {
+/** Returns the lines of the pending changesets by heading. Throws if a changeset has other text. */
+function pendingChanges(root) {
   const groups = new Map(HEADINGS.map((heading) => [heading, []]));
   const invalid = [];
   for (const file of pendingChangesets(root).sort()) {
     const body = readFileSync(join(root, '.changeset', file), 'utf8').replace(/^\s*---[\s\S]*?\n---/, '');
     for (const line of body.split('\n').map((text) => text.trimEnd())) {
       const [, heading, change] = /^- ([\w ]+): +(.+)$/.exec(line) ?? [];
-      if (groups.has(heading)) groups.get(heading).push(`- ${change}\n`);
+      if (groups.has(heading) && (heading !== 'Removed' || REMOVAL.test(change))) groups.get(heading).push(change);
       else if (line !== '') invalid.push(`  .changeset/${file}: ${line}`);
     }
   }
   if (invalid.length > 0)
     throw new Error(
-      `Each change must be one line of the form "- HEADING: text", with one of these headings: ${HEADINGS.join(', ')}. Rewrite these lines:\n${invalid.join('\n')}`,
+      `Each change must be one line of the form "- HEADING: text", with one of these headings: ${HEADINGS.join(', ')}. A removal needs its upgrade step as a second sentence. Rewrite these lines:\n${invalid.join('\n')}`,
     );
-  return [...groups]
-    .filter(([, lines]) => lines.length > 0)
-    .map(([heading, lines]) => `### ${heading}\n\n${lines.join('')}\n`)
-    .join('');
+  return groups;
 }
+
+/** Returns the next release's section of the changelog. Throws if a changeset is invalid. */
+export const releaseNotes = (root) =>
+  [...pendingChanges(root)]
+    .filter(([, lines]) => lines.length > 0)
+    .map(([heading, lines]) => `### ${heading}\n\n${lines.map((line) => `- ${line}\n`).join('')}\n`)
+    .join('');
+
+/** Returns the names that the next release removes with an upgrade step. The tests of released names excuse these. */
+export const removedNames = (root) =>
+  pendingChanges(root)
+    .get('Removed')
+    .flatMap((change) => [...REMOVAL.exec(change)[1].matchAll(/`([^`]+)`/g)].map(([, name]) => name));
 
 /** Consumes the changesets, and returns the new version. */
 export function applyChangesets(root) {

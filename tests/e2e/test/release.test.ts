@@ -80,7 +80,10 @@ it('changesets become the next version in every file that names it, and a sectio
   expect(contents()).toEqual(before);
 
   const urgent = '- Message loss: A drop.\n- Security: A bypass.\n- Highlights: Speed.';
-  writeChangeset(copy, 'second', `- Added: A flag.\n- Fixed: A leak.\n${urgent}`);
+  const removal = '`a.b` and `--c`. Use `d`.';
+  writeChangeset(copy, 'second', `- Added: A flag.\n- Fixed: A leak.\n${urgent}\n- Removed: ${removal}`);
+  const { removedNames } = await import(join(repositoryRoot, 'scripts/distribution/versioning.mjs'));
+  expect(removedNames(copy)).toEqual(['a.b', '--c']);
   expect(runVersioning('applyChangesets', copy)).toMatchObject({ status: 0 });
 
   const mention = (of: string) =>
@@ -90,7 +93,7 @@ it('changesets become the next version in every file that names it, and a sectio
     expect.arrayContaining(['package.json', 'apps/robust-server/package.json', 'docs/install.md']),
   );
   const first = '### Highlights\n\n- Speed.\n\n### Security\n\n- A bypass.\n\n### Message loss\n\n- A drop.\n\n';
-  const section = `## ${next}\n\n${first}### Added\n\n- A flag.\n\n### Changed\n\n- A default.\n\n### Fixed\n\n- Cost $& more.\n- A leak.\n\n`;
+  const section = `## ${next}\n\n${first}### Removed\n\n- ${removal}\n\n### Added\n\n- A flag.\n\n### Changed\n\n- A default.\n\n### Fixed\n\n- Cost $& more.\n- A leak.\n\n`;
   expect(read('CHANGELOG.md')).toBe(`# Changelog\n\n${section}${changelog.slice(changelog.indexOf('## '))}`);
   expect(readdirSync(join(copy, '.changeset'))).toEqual(['config.json']);
 });
