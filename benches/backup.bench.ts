@@ -1,4 +1,4 @@
-// Measures `backup create`, `backup check` and `restore` with 1 GB and 10 GB of queued messages. Memory should be the
+// Measures `backups add`, `backups check` and `restore` with 1 GB and 10 GB of queued messages. Memory should be the
 // same for both sizes, and time proportional to the size.
 
 import { execFile } from 'node:child_process';
@@ -40,12 +40,12 @@ export async function run(context: BenchContext): Promise<Report> {
       const flags = `--prefix backlog --pubs 4 --size ${PAYLOAD_BYTES} --fill ${count}`;
       await generator.run(flags, { port: broker.port, pids: [broker.process.pid] }, TIMEOUT_MS);
       for (const name of ['create', 'create again']) {
-        const create = () => measure(name, ['backup', 'create', '--to', backup, '--data-path', broker.directory]);
+        const create = () => measure(name, ['backups', 'add', '--to', backup, '--data-path', broker.directory]);
         const serverUs = await cpuMicroseconds([broker.process], create);
         samples.recorder(`${name}, ${gigabytes} GB`, 0)('server', serverUs / 1e6);
       }
       await broker.remove();
-      await measure('check', ['backup', 'check', '--from', backup]);
+      await measure('check', ['backups', 'check', '--from', backup]);
       await measure('restore', ['restore', '--from', backup, '--data-path', join(directory, 'restored')]);
     };
     await attempt(`${gigabytes} GB`, work, TIMEOUT_MS);

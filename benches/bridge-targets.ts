@@ -30,7 +30,7 @@ export async function startDatabase(): Promise<Target | undefined> {
   return {
     name: `PostgreSQL ${version?.['server_version']?.split(' ')[0]}`,
     settings: [
-      'mqtt.topics.streams=b b/#',
+      'streams.b.filter=b/#',
       `bridges.remote.url=${server.url}`,
       'bridges.remote.out=b/+',
       'bridges.remote.table=readings',

@@ -70,7 +70,7 @@ async function measureAccessChanges({ users }: typeof FULL, record: Recorder): P
   const nodes = await startFleet(1);
   const [node] = nodes;
   const addUser = (name: string) => node.command(['users', 'add', name], 'benchmark-password\n');
-  const addRule = (name: string) => node.command(['acl', 'set', name, `allow all user=${name} fleet/${name}/#`]);
+  const addRule = (name: string) => node.command(['acls', 'add', name, `allow all user=${name} fleet/${name}/#`]);
   await addUser(deviceOf(0));
   await addRule(deviceOf(0));
   await copyDevice(nodes, ['users', 'acl'], users);

@@ -27,9 +27,9 @@ export async function run({ quick, rounds }: BenchContext): Promise<Report> {
   const sizes = quick ? QUICK : FULL;
   const port = await freePort();
   pinToClientCore();
-  const streams = 'mqtt.topics.streams=one a/#,four b/#,large c/#';
+  const streams = ['streams.one.filter=a/#', 'streams.four.filter=b/#', 'streams.large.filter=c/#'];
   const broker = await Broker.start(
-    robustmq([streams, `kafka.bind=127.0.0.1:${port}`, `kafka.partitions=four=${PARTITIONS}`]),
+    robustmq([...streams, `kafka.bind=127.0.0.1:${port}`, `kafka.topics.four.partitions=${PARTITIONS}`]),
   );
   const count = sizes.small;
   for (const prefix of ['a', 'b'])

@@ -83,7 +83,7 @@ for (const [variant, options] of Object.entries(variants)) {
     prepare,
   });
   await populate(deployment, clients);
-  if (directory === 'backup') await deployment.command(['backup', 'create', '--to', join(deployment.root, directory)]);
+  if (directory === 'backup') await deployment.command(['backups', 'add', '--to', join(deployment.root, directory)]);
   await deployment.process.end(signal);
   const archive = join(here, 'past', `${name}-${variant}.tar.gz`);
   // Ballast files reserve disk space with megabytes of random bytes; a start creates them again.

@@ -121,7 +121,7 @@ const CHECKS = {
     const original = await startServer(cwd);
     await queueMessages(original.mqtt);
     command(cwd, 'status');
-    command(cwd, 'backup', 'create', '--to', 'new/backups');
+    command(cwd, 'backups', 'add', '--to', 'new/backups');
     await original.kill();
     command(cwd, 'restore', '--from', 'new/backups', '--data-path', 'restored');
     const restored = await startServer(cwd, '--data-path', 'restored');

@@ -34,7 +34,7 @@ export async function newCertificate(): Promise<Readonly<Record<'cert' | 'key' |
 export async function grantAccess(deployment: Deployment): Promise<void> {
   for (const { username, password } of [...LOGINS, BANNED])
     await deployment.command(['users', 'add', username], `${password}\n`);
-  await deployment.command(['acl', 'set', 'acceptance', ...RULES]);
+  await deployment.command(['acls', 'add', 'acceptance', ...RULES]);
   await deployment.command(['bans', 'add', 'user', BANNED.username, '--reason', 'sends nonsense']);
 }
 
@@ -78,7 +78,7 @@ export async function banWhoIsConnected(deployment: Deployment, clients: readonl
   const connected = await Promise.all(clients.map(connect));
   await deployment.command(['bans', 'add', 'user', EVE.username]);
   await Promise.all(connected.map(({ closed }) => closed));
-  await deployment.command(['bans', 'remove', 'user', EVE.username]);
+  await deployment.command(['bans', 'delete', 'user', EVE.username]);
   for (const listener of await Promise.all(clients.map(connect))) await listener.leave();
 }
 

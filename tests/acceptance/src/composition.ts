@@ -19,7 +19,7 @@ export interface Composition {
 export async function serve(shape: Shape): Promise<Composition> {
   // A cluster starts a new stream after all nodes have stopped, and the last node cannot record its shutdown without a
   // quorum.
-  const servers = await deploy(shape, { settings: shape === 'three nodes' ? { 'mqtt.topics.streams': STREAMS } : {} });
+  const servers = await deploy(shape, { settings: shape === 'three nodes' ? STREAMS : {} });
   return {
     servers,
     get broker() {

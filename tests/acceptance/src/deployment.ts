@@ -54,7 +54,7 @@ export interface DeployOptions {
 }
 
 /** No load balancer checks readiness here, so a node can disconnect its clients at once. */
-const NO_DRAIN = { 'mqtt.cluster.drain_delay_seconds': '0', 'mqtt.cluster.drain_seconds': '0' };
+const NO_DRAIN = { 'mqtt.cluster.drain_delay': '0s', 'mqtt.cluster.drain': '0s' };
 const FOUNDER = { 'meta.bootstrap': 'true', 'grpc.secret': 'the secret of the recorded data directories' };
 
 /** The first node receives the commands, and shuts down first, while its metadata is available. */

@@ -10,7 +10,7 @@ import { build } from 'esbuild';
 import { LOGINS, newCertificate, RULES, writePasswordFile } from './access.js';
 import type { Composition } from './composition.js';
 import type { EmbeddingOptions } from './embedding-program.js';
-import { AUTO_SUBSCRIBE, REWRITE, STREAMS } from './topics.js';
+import { AUTO_SUBSCRIBE, REWRITE } from './topics.js';
 
 export async function embed(where: 'in a directory' | 'in memory'): Promise<Composition> {
   const root = await mkdtemp(join(tmpdir(), 'robustmq-embedded-'));
@@ -43,7 +43,7 @@ export async function embed(where: 'in a directory' | 'in memory'): Promise<Comp
         auth: { acl: { rules: RULES }, passwordFile: await writePasswordFile() },
         rewrite: [REWRITE],
         autoSubscribe: [AUTO_SUBSCRIBE],
-        engine: { streams: [STREAMS] },
+        engine: { streams: ['readings keep=1d readings/#'] },
       });
       composition.broker = { ...plain, tls: { address: `127.0.0.1:${tls}`, caFile: ca } };
     },

@@ -7,14 +7,13 @@ import { join } from 'node:path';
 import type { ClientProgram } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
-import { ANN, PAST_SETTINGS, WAITING, WORKER } from './past.js';
+import { ANN, settingsWithStream, WAITING, WORKER } from './past.js';
 
 export const FLEET_SETTINGS: Settings = {
-  ...PAST_SETTINGS,
+  ...settingsWithStream('refused', '$refused/#'),
   'mqtt.cluster.message_shards': '2',
   'mqtt.presence.enabled': 'true',
-  'mqtt.topics.share_groups': 'workers max_deliveries=1',
-  'mqtt.topics.streams': 'refused keep=36500d $refused/#',
+  'queues.workers.max_deliveries': '1',
   'mqtt.acl.default': 'deny',
   'mqtt.acl.rules': JSON.stringify(['#', '$presence/#', '$refused/#'].map((filter) => `allow all user=ann ${filter}`)),
 };

@@ -6,11 +6,10 @@ import { until } from '../../e2e/src/eventually.js';
 import type { ClientProgram } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
-import { ANN, EVE, PAST_SETTINGS, WAITING } from './past.js';
+import { ANN, EVE, settingsWithStream, WAITING } from './past.js';
 
 export const JOBS_SETTINGS: Settings = {
-  ...PAST_SETTINGS,
-  'mqtt.topics.streams': 'refused keep=36500d $refused/#',
+  ...settingsWithStream('refused', '$refused/#'),
   'journal.compaction_interval': '1s',
 };
 

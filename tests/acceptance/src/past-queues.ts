@@ -14,7 +14,8 @@ export async function leaveQueues(deployment: Deployment, [client]: readonly Cli
   const password = (await deployment.command(['users', 'add', GENERATED.username, '--generate'])).trim();
   await writeFile(join(root, GENERATED.file), password);
   const login = { username: GENERATED.username, password };
-  for (const name of ['kept', 'deleted']) await deployment.command(['groups', 'declare', name, '--filter', 'jobs/#']);
+  const options = ['--filter', 'jobs/#', '--max-deliveries', 'off', '--retry-delay', 'off'];
+  for (const name of ['kept', 'deleted']) await deployment.command(['queues', 'add', name, ...options]);
   await client.publish(broker, { topic: 'jobs/1', payloads: JOBS, login });
-  await deployment.command(['groups', 'delete', 'deleted']);
+  await deployment.command(['queues', 'delete', 'deleted']);
 }

@@ -8,12 +8,15 @@ import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
 
 /** Settings under which none of the data expires. */
-export const PAST_SETTINGS: Settings = {
-  'journal.retention_ms': '0',
-  'mqtt.limits.session_expiry_max_seconds': '4294967295',
-  'mqtt.topics.streams': 'readings keep=36500d readings/#',
+export const settingsWithStream = (name: string, filter: string): Settings => ({
+  'journal.retention': '0s',
+  'mqtt.limits.session_expiry_max': '4294967295s',
+  [`streams.${name}.filter`]: filter,
+  [`streams.${name}.retention`]: '36500d',
   'kafka.bind': '127.0.0.1:0',
-};
+});
+
+export const PAST_SETTINGS = settingsWithStream('readings', 'readings/#');
 
 export const ANN: Login = { username: 'ann', password: 'correct horse' };
 export const EVE: Login = { username: 'eve', password: 'battery staple' };
@@ -90,7 +93,7 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   const { broker } = deployment;
   for (const { username, password } of [ANN, EVE, BANNED])
     await deployment.command(['users', 'add', username], `${password}\n`);
-  await deployment.command(['acl', 'set', 'past', 'deny all user=eve plant/#', 'allow all #']);
+  await deployment.command(['acls', 'add', 'past', 'deny all user=eve plant/#', 'allow all #']);
   await deployment.command(['bans', 'add', 'user', BANNED.username]);
   for (const client of clients) await (await client.listen(broker, sessionOf(client))).leave();
 
@@ -105,7 +108,7 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   await worker.inbox.count(5);
   await worker.leave();
   await consumeInGroup(deployment, '21');
-  const created = await deployment.command(['tokens', 'create', 'deploy', '--role', 'operate', '--json']);
+  const created = await deployment.command(['tokens', 'add', 'deploy', '--role', 'operate', '--json']);
   await writeFile(join(deployment.root, TOKEN_FILE), JSON.parse(created).token);
   // Data written before a graceful shutdown is stored in other files than data written after it.
   await deployment.restart('SIGTERM', { settings: PAST_SETTINGS });

@@ -6,14 +6,14 @@ import { systemClock } from '@robustmq/stdx/clock';
 import type { Settings } from './deployment.js';
 import type { Scenario } from './scenario.js';
 
-export const STREAMS = 'readings keep=1d readings/#';
+export const STREAMS: Settings = { 'streams.readings.filter': 'readings/#', 'streams.readings.retention': '1d' };
 export const REWRITE = 'publish old/+/state -> new/${1}/state';
 export const AUTO_SUBSCRIBE = 'qos=1 commands/${clientid}';
 
 export const TOPIC_SETTINGS: Settings = {
   'mqtt.topics.rewrite': REWRITE,
   'mqtt.topics.auto_subscribe': AUTO_SUBSCRIBE,
-  'mqtt.topics.streams': STREAMS,
+  ...STREAMS,
 };
 
 export const delayed: Scenario = {

@@ -35,7 +35,7 @@ export interface ChaosReport extends WorkloadReport {
 const OPERATIONS_BETWEEN = 50;
 const SERVICE_WITHIN_MS = 20_000;
 /** The disk reserve for a small disk. */
-const SMALL_RESERVE_BYTES = String(2 * 1024 * 1024);
+const SMALL_RESERVE = '2MiB';
 
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const prng = createPrng(options.seed);
@@ -46,7 +46,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     ...(options.launcher === undefined ? {} : { launcher: options.launcher }),
     ...(small === undefined
       ? {}
-      : { small: { nodes: [3], mebibytes: small }, set: { 'meta.disk_reserve_bytes': SMALL_RESERVE_BYTES } }),
+      : { small: { nodes: [3], mebibytes: small }, set: { 'meta.disk_reserve_size': SMALL_RESERVE } }),
   });
   try {
     const workload = new Workload({

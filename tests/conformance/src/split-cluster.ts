@@ -44,7 +44,7 @@ export class SplitCluster implements AsyncDisposable {
   async bootstrap(): Promise<void> {
     await this.start([...META_NODES, ...STORAGE_NODES]);
     await this.start(BROKER_NODES);
-    const { code, stdout, stderr } = await this.command(7, ['tokens', 'create', 'chaos', '--role', 'admin']);
+    const { code, stdout, stderr } = await this.command(7, ['tokens', 'add', 'chaos', '--role', 'admin']);
     assert(code === 0, stderr);
     this.#token = stdout.trim();
   }

@@ -92,7 +92,7 @@ export const STARTUP_SETTINGS: Choices = {
   'mqtt.checks.ack_kind': ['warn'],
   'mqtt.cluster.message_shards': [2, 4],
   'streams.s.store': ['relaxed', 'memory'],
-  'journal.retention_ms': [1000],
+  'journal.retention': ['1s'],
 };
 
 export const RELOADED_SETTINGS: Choices = {

@@ -12,7 +12,7 @@ const MESSAGES = 900;
 const STATES = 40;
 const LARGEST_BYTES = 12_000;
 /** The minimum segment size, so that several segments are closed. */
-const SET = { 'journal.segment_bytes': '1048576' };
+const SET = { 'journal.segment_size': '1MiB' };
 const PASSWORD = 'correct horse';
 
 /** Returns a payload that contains its name, and whose remaining content is derived from it. */

@@ -33,7 +33,7 @@ const LOOK_MS = 100;
     }
     const cluster = await ServingTogether.start(NODES, (node) => ({
       'journal.data_dirs': join(diskOf(node), 'journal'),
-      'journal.disk_reserve_bytes': '10000000',
+      'journal.disk_reserve_size': '10MB',
     }));
     cleanups.push(async () => cluster[Symbol.asyncDispose]());
     const health = () =>

@@ -51,7 +51,7 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
       const set = {
         'storage.type': type,
         'mqtt.topics.watch': '["freezer silent=1s"]',
-        'mqtt.topics.share_groups': '["workers filter=jobs/#"]',
+        'queues.workers.filter': 'jobs/#',
         ...Object.fromEntries(backend),
       };
       await using node = await ServingTogether.prepare([1]);
@@ -68,7 +68,7 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
       const before = await resume(url);
       await before.client.subscribeAsync('orders/#', { qos: 2 });
 
-      await writeFile(file, 'mqtt.topics.streams = ["orders orders/#"]');
+      await writeFile(file, 'streams.orders.filter = "orders/#"');
       node.serverOf(1).signal('SIGHUP');
       await until(async () => {
         const { streams } = JSON.parse(await (await fetch(`http://${node.http.get(1)}/status`)).text());

@@ -42,7 +42,7 @@ async function setUp() {
   };
   const objects = await S3ObjectStore.load({ bucket: 'my-bucket', prefix: 'robustmq/', endpoint, credentials });
   const start = async () => {
-    const server = new ServerProcess({ cwd: directory, set: { 'journal.segment_bytes': String(2 ** 20) } });
+    const server = new ServerProcess({ cwd: directory, set: { 'journal.segment_size': '1MiB' } });
     cleanups.push(() => server.end('SIGKILL'));
     const { mqtt, http } = await server.ready();
     const metric = async () => {
@@ -79,7 +79,7 @@ function newBytesIn(output: string): number {
       await Promise.all(PAYLOADS.slice(at, at + 20).map((one) => client.publishAsync('sensors/1', one, { qos: 1 })));
     expect(await original.metric()).toBe(0);
 
-    const withoutSdk = await runCommand(['backup', 'create', '--to', LOCATION, '--config', 'robust-server.toml'], {
+    const withoutSdk = await runCommand(['backups', 'add', '--to', LOCATION, '--config', 'robust-server.toml'], {
       cwd: directory,
       env,
     });
@@ -100,7 +100,7 @@ function newBytesIn(output: string): number {
     await objects.overwrite(truncated ?? '', Buffer.from('x'));
     const repaired = await reader.type(PAGE, CREATE, { own: { '--keep 7': '--keep 1' } });
     expect(repaired).toMatch(/deleted 2 old backups/);
-    const listed = await run('backup', 'list', '--from', LOCATION, '--json', '--config', 'robust-server.toml');
+    const listed = await run('backups', 'list', '--from', LOCATION, '--json', '--config', 'robust-server.toml');
     const backups: { createdMs: number; bytes: number }[] = JSON.parse(listed.stdout);
     const stored = await objects.list('files/', { max: 1000 });
     expect(backups).toMatchObject([{ bytes: stored.reduce((sum, { size }) => sum + size, 0) }]);

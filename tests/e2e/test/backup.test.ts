@@ -82,7 +82,7 @@ class Machine {
       'grpc.secret = "a secret that all the nodes share"',
       `mqtt.listeners.tcp.bind = "127.0.0.1:${ports[node]?.mqtt}"`,
       'mqtt.listeners.ws.bind = "off"',
-      'mqtt.cluster.drain_delay_seconds = 0',
+      'mqtt.cluster.drain_delay = "0s"',
       'http.bind = "127.0.0.1:0"',
       ...peers.map((peer) => `meta.peers.${peer} = "127.0.0.1:${ports[peer]?.grpc}"`),
     ];
@@ -177,10 +177,10 @@ it(
     const [token] = /rmq_\w+/.exec(await output(old.run('robust-server tokens add job --role admin'))) ?? [];
     const remote = (line: string) =>
       output(old.reader.run(`robust-server ${line} --url http://${http} --token ${token}`));
-    const first = JSON.parse(await remote('backup create --json'));
-    const second = JSON.parse(await remote('backup create --json'));
+    const first = JSON.parse(await remote('backups add --json'));
+    const second = JSON.parse(await remote('backups add --json'));
     expect(second).toMatchObject({ deleted: [first.name], notIncluded: [] });
-    expect(JSON.parse(await remote('backup list --json'))).toMatchObject([{ name: second.name }]);
+    expect(JSON.parse(await remote('backups list --json'))).toMatchObject([{ name: second.name }]);
     await remote('meta snapshot --to metadata.snapshot');
     const audit = await remote('audit');
     for (const change of ['deleted 1 old backup', 'created the backup', 'saved a snapshot'])
@@ -235,7 +235,7 @@ it(
 it(
   'restores a stream, and the cursor of a session that replays it',
   async () => {
-    const streams = 'mqtt.topics.streams = ["sensors sensors/#"]';
+    const streams = 'streams.sensors.filter = "sensors/#"';
     const publish = async (url: string, ...payloads: string[]) => {
       const sensor = await connect(url, { reconnectPeriod: 0 });
       for (const payload of payloads) await sensor.publishAsync('sensors/1', payload, { qos: 1 });

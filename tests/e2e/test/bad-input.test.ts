@@ -176,7 +176,7 @@ describe('the machine', () => {
     const { code, said } = await refused({
       app: 'broker-only',
       dataPath: await directory(),
-      set: { 'meta.peers.1': '127.0.0.1:9', node_id: '7', 'storage.type': 'memory', 'start.deadline_ms': '1500' },
+      set: { 'meta.peers.1': '127.0.0.1:9', node_id: '7', 'storage.type': 'memory', 'start.deadline': '1500ms' },
     });
     expect(code).toBe(69);
     expectClear(said, '127.0.0.1:9', 'meta');

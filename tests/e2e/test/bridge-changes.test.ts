@@ -39,7 +39,7 @@ it('a rolling change of the filter and the name loses no queued message', async 
   expect((await bridges('discard', 'office')).stderr).toContain('not the queue of a renamed or removed bridge');
 
   // A stream is needed, because the bridge may connect before the reader.
-  const cloud = new ServerProcess({ set: { 'mqtt.listeners.tcp.bind': target, 'mqtt.topics.streams': 'all plant/#' } });
+  const cloud = new ServerProcess({ set: { 'mqtt.listeners.tcp.bind': target, 'streams.all.filter': 'plant/#' } });
   cleanups.push(() => cloud.end('SIGKILL'));
   await cloud.ready();
   expect(await bridges('deliver', 'cloud', '--to', 'office')).toMatchObject({ code: 0 });

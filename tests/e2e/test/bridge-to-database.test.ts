@@ -30,7 +30,7 @@ if (!hasPostgres) skipAloud('a bridge to PostgreSQL', 'it is not installed');
     const url = `mqtt://127.0.0.1:${port}`;
     const set = {
       'mqtt.listeners.tcp.bind': `127.0.0.1:${port}`,
-      'mqtt.topics.streams': 'sensors sensors/#',
+      'streams.sensors.filter': 'sensors/#',
       'bridges.history.url': database.url,
       'bridges.history.out': 'sensors/+/climate',
       'bridges.history.table': 'readings',

@@ -7,7 +7,7 @@ import { cleanUp, connect } from '../src/clients.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
-const AT_ONCE = { 'mqtt.cluster.drain_delay_seconds': '0' };
+const AT_ONCE = { 'mqtt.cluster.drain_delay': '0s' };
 
 afterEach(cleanUp);
 

@@ -37,7 +37,7 @@ it('one click logs in, and a published message shows its recipients', async () =
 
     let cookie = '';
     const ask = async (path: string, body?: object) => {
-      const answer = await fetch(new URL(`/api/v1${path}`, link), {
+      const answer = await fetch(new URL(`/api/v2${path}`, link), {
         headers: { cookie, 'content-type': 'application/json' },
         ...(body ? { method: 'POST', body: JSON.stringify(body) } : {}),
       });
@@ -47,15 +47,15 @@ it('one click logs in, and a published message shows its recipients', async () =
     };
     expect(await ask('/login', { code: link.hash.replace('#in=', '') })).toMatchObject({ role: 'admin' });
     const overview = await ask('/overview');
-    expect(overview).toMatchObject({ problems: [], nodes: [{ node: 1, state: 'ready' }] });
+    expect(overview).toMatchObject({ alarms: [], nodes: [{ nodeId: 1, state: { phase: 'ready' } }] });
 
-    client = await mqtt.connectAsync(overview.mqtt[0], { clientId: 'hub' });
+    client = await mqtt.connectAsync(overview.respondingNodeListeners[0], { clientId: 'hub' });
     await client.subscribeAsync('hello/#', { qos: 1 });
-    expect(await ask('/publish', { topic: 'hello/world', text: 'it works' })).toMatchObject({
-      say: 'Delivered to 1 client.',
-      receivers: [{ client: 'hub', outcome: 'got' }],
+    expect(await ask('/publish', { topic: 'hello/world', payload: 'it works' })).toMatchObject({
+      message: 'Delivered to 1 client.',
+      subscribers: [{ clientId: 'hub', outcome: 'delivered' }],
     });
-    expect((await ask('/topics?under=hello')).items).toMatchObject([{ value: { text: 'it works' } }]);
+    expect((await ask('/topic-tree?parent=hello')).items).toMatchObject([{ lastPayload: { data: 'it works' } }]);
 
     const another = await runCommand(['dashboard', '--data-path', dataPath]);
     expect(await ask('/login', { code: another.stdout.trim().split('#in=')[1] })).toMatchObject({ role: 'admin' });

@@ -11,7 +11,7 @@ it('a decommissioned node stays out in any role, until its id is released', asyn
   const command = (line: string) => runCommand([...line.split(' '), '--data-path', cluster.pathOf(1)]);
   await start(1, 'meta,journal,broker');
   await start(2, 'broker');
-  const { stdout: token } = await command('tokens create test --role admin');
+  const { stdout: token } = await command('tokens add test --role admin');
   const response = await fetch(`http://${cluster.http.get(1)}/api/v2/nodes/2/decommission`, {
     method: 'POST',
     headers: { authorization: `Bearer ${token.trim()}`, 'content-type': 'application/json' },
@@ -22,6 +22,6 @@ it('a decommissioned node stays out in any role, until its id is released', asyn
   for (const roles of ['broker', 'journal'])
     await expect(start(2, roles)).rejects.toThrow(/ended with 78.*node 2 was decommissioned/s);
   expect(JSON.parse((await command('journal nodes --json')).stdout)).toMatchObject([{ nodeId: 1 }]);
-  expect(await command('brokers forget 2')).toMatchObject({ code: 0 });
+  expect(await command('nodes forget 2')).toMatchObject({ code: 0 });
   await start(2, 'broker');
 }, 180_000);

@@ -97,8 +97,8 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
   it('stores access rules in etcd too, and isolates clusters', async () => {
     const flags = (cluster: string) =>
       Object.entries({ ...settings, cluster_name: cluster }).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
-    expect(await runCommand(['acl', 'set', '10-all', 'allow all #', ...flags('one')])).toMatchObject({ code: 0 });
-    const listed = (cluster: string) => runCommand(['acl', 'list', ...flags(cluster)]);
+    expect(await runCommand(['acls', 'add', '10-all', 'allow all #', ...flags('one')])).toMatchObject({ code: 0 });
+    const listed = (cluster: string) => runCommand(['acls', 'list', ...flags(cluster)]);
     expect(await listed('one')).toMatchObject({ code: 0, stdout: '10-all: allow all #\n' });
     expect(await listed('two')).toMatchObject({ code: 0, stdout: '' });
   }, 30_000);
@@ -114,7 +114,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
   }, 30_000);
 
   it('explains what to do when etcd is unreachable', async () => {
-    const set = { 'meta.backend': 'etcd', 'meta.etcd.endpoints': '127.0.0.1:1', 'start.deadline_ms': '1000' };
+    const set = { 'meta.backend': 'etcd', 'meta.etcd.endpoints': '127.0.0.1:1', 'start.deadline': '1000ms' };
     const lost = new ServerProcess({ dataPath: join(root, 'lost'), set });
     expect((await lost.exited).code).not.toBe(0);
     expect(lost.transcript()).toContain('The metadata is in etcd at 127.0.0.1:1 (meta.etcd.endpoints)');

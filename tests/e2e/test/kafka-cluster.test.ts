@@ -22,9 +22,9 @@ const assigned = ({ events }: Member) => events.findLast((event) => event.kind =
     const servers: string[] = [];
     for (const _ of NODES) servers.push(`127.0.0.1:${await freePort()}`);
     const settings = (node: number) => ({
-      'mqtt.topics.streams': '["sensors sensors/#"]',
+      'streams.sensors.filter': 'sensors/#',
       'kafka.bind': servers[node - 1] ?? '',
-      'kafka.partitions': '["sensors=4"]',
+      'kafka.topics.sensors.partitions': '4',
     });
     const cluster = await ServingTogether.start(NODES, settings);
     cleanups.push(() => cluster[Symbol.asyncDispose]());

@@ -89,9 +89,9 @@ it('three nodes form one service, which survives the loss of one', async () => {
   await eventually(async () => expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]));
   const run = async (...words: readonly string[]) =>
     (await runCommand([...words, '--data-path', cluster.pathOf(1)])).stdout;
-  expect(await run('brokers', 'list')).toMatch(/\nnode 3 unreachable since .+ \(\d+ min\)\n$/);
+  expect(await run('nodes', 'list')).toMatch(/\nnode 3 unreachable since .+ \(\d+ min\)\n$/);
   expect(await run('status', '--no-json')).toMatch(/^ready, with 1 problem: node 3 unreachable since /);
-  expect(await run('brokers', 'forget', '3')).toBe('node 3 is no longer on the list\n');
+  expect(await run('nodes', 'forget', '3')).toBe('node 3 is no longer on the list\n');
   await eventually(async () => expect(await silentNodes(2)).toEqual([]));
 }, 180_000);
 
@@ -134,7 +134,7 @@ it('a shared subscription spans all nodes, and the messages of a dead node go to
 }, 90_000);
 
 it('a stopping node is unready at once but accepts clients for a while; a second stop command waits for the shutdown', async () => {
-  const cluster = await startAll([1, 2], { 'mqtt.cluster.drain_delay_seconds': '15' });
+  const cluster = await startAll([1, 2], { 'mqtt.cluster.drain_delay': '15s' });
   await connect(cluster.urlOf(1), { clientId: 'press', reconnectPeriod: 0 });
   const server = cluster.serverOf(1);
   const stop = () => runCommand(['stop', '--data-path', cluster.pathOf(1)]);
@@ -150,7 +150,7 @@ it('a stopping node is unready at once but accepts clients for a while; a second
 }, 90_000);
 
 it('a drain over an hour moves one client at a time, until the node is resumed or stopped', async () => {
-  const cluster = await startAll([1, 2, 3], { 'mqtt.cluster.drain_delay_seconds': '0' });
+  const cluster = await startAll([1, 2, 3], { 'mqtt.cluster.drain_delay': '0s' });
   const run = async (...words: readonly string[]) => {
     const { stdout, stderr } = await runCommand(['nodes', ...words, '--data-path', cluster.pathOf(3)]);
     return `${stdout}${stderr}`;
@@ -172,7 +172,7 @@ it('a drain over an hour moves one client at a time, until the node is resumed o
 
 it('an operator drains and resumes nodes from any node, and no client reconnects twice', async () => {
   const cluster = await startAll([1, 2, 3], {
-    'mqtt.cluster.drain_delay_seconds': '0',
+    'mqtt.cluster.drain_delay': '0s',
     'mqtt.cluster.redirect': 'broker.example.net',
   });
   const run = async (node: number, ...words: readonly string[]) => {
@@ -183,22 +183,22 @@ it('an operator drains and resumes nodes from any node, and no client reconnects
   const press = await connect(cluster.urlOf(2), { clientId: 'press', reconnectPeriod: 0 });
   const dashboard = await connect(cluster.urlOf(1), DASHBOARD);
   await dashboard.subscribeAsync('plant/#', { qos: 1 });
-  expect(await run(3, 'brokers', 'list')).toBe(
+  expect(await run(3, 'nodes', 'list')).toBe(
     'node 1 is active: 1 client, 1 session\nnode 2 is active: 1 client, 1 session\nnode 3 is active: 0 clients, 0 sessions\n',
   );
   expect(await run(3, 'clients', 'list', '--matching', 'dash')).toMatch(/^dashboard from .* on node 1$/m);
 
   // Drain the node, then resume it.
   const said = new Promise((resolve) => dashboard.once('disconnect', resolve));
-  expect(await run(3, 'brokers', 'drain', '1')).toMatch(/^node 1 is draining/);
+  expect(await run(3, 'nodes', 'drain', '1')).toMatch(/^node 1 is draining/);
   expect(await said).toMatchObject({ reasonCode: 0x9c, properties: { serverReference: 'broker.example.net' } });
   const elsewhere = await resume(cluster.urlOf(2));
   await press.publishAsync('plant/press', '1', { qos: 1 });
   expect(await elsewhere.until(({ length }) => length === 1)).toEqual(['1']);
   await expect(connect(cluster.urlOf(1), { clientId: 'late', reconnectPeriod: 0 })).rejects.toThrow('ECONNREFUSED');
-  expect(await run(2, 'brokers', 'serve', '1')).toBe('node 1 accepts clients\n');
+  expect(await run(2, 'nodes', 'resume', '1')).toBe('node 1 accepts clients\n');
   const oneLeaves = Promise.race([closed(press), closed(elsewhere.client)]);
-  expect(await run(1, 'brokers', 'balance')).toBe(
+  expect(await run(1, 'nodes', 'balance')).toBe(
     'node 2 moves 1 client to its peers\nclients now: node 1 0, node 2 1, node 3 0\n',
   );
   await oneLeaves;
@@ -213,7 +213,7 @@ it('an operator drains and resumes nodes from any node, and no client reconnects
   await after.client.publishAsync('plant/press', '2', { qos: 1 });
   expect(await after.until(({ length }) => length === 1)).toEqual(['2']);
   expect(await stopped).toBe(0);
-  expect(await run(2, 'brokers', 'list')).not.toContain('node 1'); // as instructed
+  expect(await run(2, 'nodes', 'list')).not.toContain('node 1'); // as instructed
   const kicked = closed(after.client);
   expect(await run(2, 'clients', 'kick', 'dashboard')).toMatch(/^dashboard from .* on node 3 is disconnected\n$/);
   await kicked;

@@ -10,6 +10,15 @@ import { freePort, runCommand, ServerProcess } from '../src/server-process.js';
 
 afterEach(cleanUp);
 
+/** Each stream has the topics under its name. */
+const streamsOf = (stores: object): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(stores).flatMap(([name, store]) => [
+      [`streams.${name}.filter`, `${name}/#`],
+      [`streams.${name}.store`, store],
+    ]),
+  );
+
 /** Connects as the dashboard, and resolves with the messages, sorted by topic, once all of `wanted` have arrived. */
 function messagesUntil(url: string, wanted: readonly string[]): Promise<string[]> {
   const client = mqtt.connect(url, DASHBOARD);
@@ -31,7 +40,7 @@ describe('streams with store=memory', () => {
     const port = await freePort();
     const set = {
       'mqtt.listeners.tcp.bind': `127.0.0.1:${port}`,
-      'mqtt.topics.streams': 'sensors store=memory sensors/#,logs store=relaxed logs/#',
+      ...streamsOf({ sensors: 'memory', logs: 'relaxed' }),
     };
     const url = `mqtt://127.0.0.1:${port}`;
     const start = async () => {
@@ -58,17 +67,17 @@ describe('streams with store=memory', () => {
     expect(await messagesUntil(url, wanted)).toEqual(wanted);
   }, 60_000);
 
-  it.each(['m store=memory m/#', 'm m/#', 'other m/#', ''])(
-    'have their lost backlog recorded after a restart with the streams "%s"',
+  it.each([streamsOf({ m: 'memory' }), streamsOf({ m: 'strict' }), { 'streams.other.filter': 'm/#' }, {}])(
+    'have their lost backlog recorded after a restart with the streams %j',
     async (next) => {
       const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-e2e-'));
       cleanups.push(() => rm(dataPath, { recursive: true, force: true }));
-      const start = (streams: string) => {
-        const server = new ServerProcess({ dataPath, set: streams ? { 'mqtt.topics.streams': streams } : {} });
+      const start = (set: Record<string, string>) => {
+        const server = new ServerProcess({ dataPath, set });
         cleanups.push(() => server.end('SIGKILL'));
         return server;
       };
-      const first = start('m store=memory m/#');
+      const first = start(streamsOf({ m: 'memory' }));
       const url = `mqtt://${(await first.ready()).mqtt}`;
       const dashboard = await connect(url, DASHBOARD);
       await dashboard.subscribeAsync('#', { qos: 1 });
@@ -92,14 +101,14 @@ describe('streams with store=memory', () => {
     const bind = `127.0.0.1:${await freePort()}`;
     const url = `mqtt://${bind}`;
     const steps = [
-      { streams: 'a store=memory a/#,b store=memory b/#,c c/#', surviving: 'c' },
-      { streams: 'b store=memory b/#,c c/#', surviving: 'ac' },
-      { streams: 'b b/#,c store=memory c/#', surviving: 'abc' },
-      { streams: 'a store=memory a/#,b store=relaxed b/#', surviving: 'abc' },
+      { streams: { a: 'memory', b: 'memory', c: 'strict' }, surviving: 'c' },
+      { streams: { b: 'memory', c: 'strict' }, surviving: 'ac' },
+      { streams: { b: 'strict', c: 'memory' }, surviving: 'abc' },
+      { streams: { a: 'memory', b: 'relaxed' }, surviving: 'abc' },
     ];
     const wanted: string[] = [];
     for (const [step, { streams, surviving }] of steps.entries()) {
-      const set = { 'mqtt.listeners.tcp.bind': bind, 'mqtt.topics.streams': streams };
+      const set = { 'mqtt.listeners.tcp.bind': bind, ...streamsOf(streams) };
       const server = new ServerProcess({ dataPath, set });
       cleanups.push(() => server.end('SIGKILL'));
       await server.ready();

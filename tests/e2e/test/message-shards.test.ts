@@ -78,7 +78,7 @@ it("raises the message shards under load and kills, and keeps each publisher's o
     await publishAt(...urls);
   }
   const backups = cluster.pathOf(9);
-  expect(await command('backup', 'create', '--to', backups)).toMatchObject({
+  expect(await command('backups', 'add', '--to', backups)).toMatchObject({
     code: 0,
     stderr: expect.not.stringContaining('message_shards'),
   });

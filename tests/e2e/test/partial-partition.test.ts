@@ -30,7 +30,7 @@ it(
     });
     await Promise.all(NODES.map((node) => cluster.run(node, settingsOf(node), { env: environmentOf(node) })));
     await cluster.expectLinks('grpc');
-    const token = await runCommand(['tokens', 'create', 'test', '--role', 'admin', '--data-path', cluster.pathOf(1)]);
+    const token = await runCommand(['tokens', 'add', 'test', '--role', 'admin', '--data-path', cluster.pathOf(1)]);
     const headers = { authorization: `Bearer ${token.stdout.trim()}`, 'content-type': 'application/json' };
     const call = async (node: number, path: string, body?: object) => {
       const request = { headers, ...(body && { method: 'POST', body: JSON.stringify(body) }) };

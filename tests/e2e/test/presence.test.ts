@@ -144,7 +144,7 @@ it('a bridge forwards presence, and clients are offline after kill -9 and after 
   const site = await start('site', settings);
   (await connect(site.url, { clientId: 'device', reconnectPeriod: 0 })).on('error', () => {});
   await expectState(forwarded, 'node 1');
-  await run('site', 'backup', 'create', '--to', join(directory, 'backup'));
+  await run('site', 'backups', 'add', '--to', join(directory, 'backup'));
   await site.server.end('SIGKILL');
   const restarted = await start('site', settings);
   await expectState(forwarded, 'offline');

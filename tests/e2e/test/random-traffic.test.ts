@@ -94,7 +94,7 @@ async function run(seed: number, nodes: readonly number[]): Promise<void> {
 
   await configure(seeded);
   await Promise.all(nodes.map(start));
-  const created = await runCommand(['tokens', 'create', 'test', '--role', 'admin', '--data-path', cluster.pathOf(1)]);
+  const created = await runCommand(['tokens', 'add', 'test', '--role', 'admin', '--data-path', cluster.pathOf(1)]);
   const restartStep = seeded.between(STEPS / 4, (3 * STEPS) / 4);
   for (let step = 0; step < STEPS && faults.length === 0; step++) {
     // Each actor has its own generator in each step, so that the responses of the server do not shift later inputs.

@@ -51,7 +51,7 @@ it('the previous release is the last one only once a changeset is pending', asyn
   expect(previousRelease(root)).toEqual({ commit: 'second', version: '2.0.0' });
 });
 
-it('changesets become the next version in every file that names it, and a section of the changelog', () => {
+it('changesets become the next version in every file that names it, and a section of the changelog', async () => {
   const named = ['*package.json', 'README.md', 'docs/*.md', 'packaging/helm', '*/broker-version.ts', '*/api-report.md'];
   const files = inRepository('git', 'ls-files', '--', ...named)
     .trim()

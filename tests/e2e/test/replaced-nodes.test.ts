@@ -105,7 +105,7 @@ it('three nodes shrink to one without a drain, and every message is acknowledged
 
   const typed = ['--data-path', join(directory, '1')];
   for (const node of ['2', '3'])
-    expect(await runCommand(['journal', 'forget', node, ...typed])).toMatchObject({ code: 0, stderr: '' });
+    expect(await runCommand(['nodes', 'delete', node, '--yes', ...typed])).toMatchObject({ code: 0, stderr: '' });
   expect((await runCommand(['journal', 'nodes', ...typed])).stdout).toMatch(/^node 1 is active: .*\n$/);
 }, 300_000);
 
@@ -130,7 +130,7 @@ it('the member with the only replica leaves only by force, and its messages can 
   await running.get(staying)?.waitFor(({ msg }) => msg.includes('are unavailable for lack of replicas'));
 
   await start(leaving, [staying], { set: { roles: 'journal,broker', advertise_host: '127.0.0.1' } }).ready();
-  for (const line of ['journal set-replication-factor 2', `decommission ${leaving}`])
+  for (const line of ['journal set-replication-factor 2', `nodes delete ${leaving}`])
     expect(await type(staying, line)).toEqual(expect.objectContaining({ code: 0 }));
   await running.get(leaving)?.exited;
   const back = mqtt.connect(url, DASHBOARD);

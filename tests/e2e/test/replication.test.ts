@@ -14,7 +14,7 @@ import { ServingTogether } from '../src/serving-together.js';
 const FIRST = [1, 2, 3];
 const BACKLOG = Array.from({ length: 40 }, (_, i) => labelledPayload(`${i}`, 80_000));
 /** The backlog fills several segments. */
-const SETTINGS = { 'journal.segment_bytes': '1048576', 'mqtt.cluster.drain_delay_seconds': '0' };
+const SETTINGS = { 'journal.segment_size': '1MiB', 'mqtt.cluster.drain_delay': '0s' };
 const POLL_MS = 500;
 
 afterEach(cleanUp);
@@ -114,10 +114,10 @@ it('three nodes grow to five with factor 5, survive two kills and shrink to thre
   await Promise.all([1, 3].map(start));
 
   await killDuringChange(3, 3);
-  await command(cluster, 1, 'decommission 5 --yes');
+  await command(cluster, 1, 'nodes delete 5 --yes');
   await kill(cluster, [4]);
   await load.allGoOn();
-  await command(cluster, 1, 'decommission 4 --yes');
+  await command(cluster, 1, 'nodes delete 4 --yes');
   expect((await progressWhen(cluster, ({ done }) => done)).nodes).toHaveLength(3);
   await load.allGoOn();
   await expectBacklog(cluster, 1, 'of three');

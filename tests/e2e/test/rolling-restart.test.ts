@@ -7,7 +7,7 @@ import { ServingTogether } from '../src/serving-together.js';
 const NODES = [1, 2, 3];
 
 it('a rolling restart: each client reconnects once per stopping node, and no message is lost', async () => {
-  const set = { 'mqtt.cluster.drain_delay_seconds': '0' };
+  const set = { 'mqtt.cluster.drain_delay': '0s' };
   await using cluster = await ServingTogether.start(NODES, set);
   await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
   for (const node of NODES) {

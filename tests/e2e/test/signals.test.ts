@@ -51,12 +51,12 @@ describe('SIGHUP', () => {
     const rules = 'rules = ["deny publish secret/#"]';
     await writeFile(
       config,
-      `[log]\nlevel = "warn"\n[mqtt.acl]\ndefault = "allow"\n${rules}\n[journal]\nsegment_bytes = 33554432\n`,
+      `[log]\nlevel = "warn"\n[mqtt.acl]\ndefault = "allow"\n${rules}\n[journal]\nsegment_size = "32MiB"\n`,
     );
     const read = nextSaid(server, 'SIGHUP: ');
     server.signal('SIGHUP');
     expect(await read).toBe(
-      `SIGHUP: configuration reloaded; applied: mqtt.acl.rules, log.level; restart required: journal.segment_bytes; it read ${config}`,
+      `SIGHUP: configuration reloaded; applied: mqtt.acl.rules, log.level; restart required: journal.segment_size; it read ${config}`,
     );
     await expect(client.publishAsync('secret/1', 'x', { qos: 1 })).rejects.toMatchObject({ code: 0x87 });
     await (await connect(address, 'unheard')).endAsync();

@@ -116,8 +116,8 @@ async function sitAt(node: number): Promise<Reader> {
     ROBUSTMQ_HTTP__BIND: `${addressOf(node)}:8080`,
     ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `${addressOf(node)}:1883`,
     ROBUSTMQ_MQTT__LISTENERS__WS__BIND: 'off',
-    ROBUSTMQ_MQTT__CLUSTER__DRAIN_DELAY_SECONDS: '0',
-    ROBUSTMQ_MQTT__CLUSTER__DRAIN_SECONDS: '1',
+    ROBUSTMQ_MQTT__CLUSTER__DRAIN_DELAY: '0s',
+    ROBUSTMQ_MQTT__CLUSTER__DRAIN: '1s',
   };
   return new Reader({ root: repositoryRoot, directory: place, env });
 }

@@ -44,17 +44,18 @@ const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
 
   function start(name: string, settings: Readonly<Record<string, string>> = {}): ServerProcess {
     const set = {
-      'mqtt.topics.streams': 'sensors keep=30d sensors/#',
-      'journal.segment_bytes': String(MiB),
-      'journal.tail_cache_bytes': '0',
+      'streams.sensors.filter': 'sensors/#',
+      'streams.sensors.retention': '30d',
+      'journal.segment_size': '1MiB',
+      'journal.tail_cache_size': '0B',
       'journal.tier.bucket': 'old-segments',
       'journal.tier.endpoint': store.endpoint,
       'journal.tier.prefix': `${name}/`,
       'journal.tier.access_key_id': store.credentials.accessKeyId,
       'journal.tier.secret_access_key': store.credentials.secretAccessKey,
-      'journal.tier.after_ms': '0',
-      'journal.tier.interval_ms': '500',
-      'journal.tier.keep_local_bytes': '0',
+      'journal.tier.after': '0ms',
+      'journal.tier.interval': '500ms',
+      'journal.tier.keep_local_size': '0B',
       ...settings,
     };
     const server = new ServerProcess({ launcher, dataPath: join(scratch, name), set });
@@ -134,14 +135,17 @@ const payloadOf = (n: number) => labelledPayload(`${n}`, PAYLOAD_BYTES);
     await until(async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 1.5 * MiB);
     await until(async () => messages * PAYLOAD_BYTES - (await bytesOnDisk('original')) > 1.5 * MiB);
     const backup = join(scratch, 'backup');
-    const create = ['backup', 'create', '--to', backup, '--data-path', join(scratch, 'original')];
+    const create = ['backups', 'add', '--to', backup, '--data-path', join(scratch, 'original')];
     expect(await runCommand(create)).toMatchObject({ code: 0 });
     expect(await counted(http, 'journal_tier_fetched_bytes_total')).toBeGreaterThan(MiB);
     await server.end('SIGKILL');
 
     const dataPath = join(scratch, 'restored');
     expect(await runCommand(['restore', '--from', backup, '--data-path', dataPath])).toMatchObject({ code: 0 });
-    const restored = new ServerProcess({ dataPath, set: { 'mqtt.topics.streams': 'sensors keep=30d sensors/#' } });
+    const restored = new ServerProcess({
+      dataPath,
+      set: { 'streams.sensors.filter': 'sensors/#', 'streams.sensors.retention': '30d' },
+    });
     running.push(restored);
     const found = await received((await restored.ready()).mqtt, durable('reader'), { messages });
     expect(found).toEqual(payloads({ from: 0, to: messages }));

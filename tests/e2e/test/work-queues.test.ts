@@ -126,7 +126,9 @@ it.each([
   'while workers and nodes are killed, each job is handled in order or is a dead letter (%s, %i shards)',
   async (strategy, shards) => {
     const settings = {
-      'mqtt.topics.share_groups': `["workers strategy=${strategy} ack_timeout=2s max_deliveries=3"]`,
+      'queues.workers.strategy': strategy,
+      'queues.workers.ack_timeout': '2s',
+      'queues.workers.max_deliveries': '3',
       'mqtt.cluster.message_shards': String(shards),
     };
     await using cluster = await ServingTogether.start(NODES, settings);
@@ -169,8 +171,8 @@ it.each([
 
 it('a declared queue keeps every job in order while stock workers scale from zero to four and back', async () => {
   await using cluster = await ServingTogether.start(NODES);
-  const options = '--filter jobs/# --strategy hash_topic --ack-timeout 30s --max-deliveries 5';
-  expect(await command(cluster, 2, `groups declare workers ${options}`)).toContain('was declared');
+  const options = '--filter jobs/# --strategy hash_topic --ack-timeout 30s --max-deliveries 5 --retry-delay off';
+  await command(cluster, 2, `queues add workers ${options}`);
   const load = new Workload();
   for (let device = 0; device < 9; device++) load.startDevice(cluster, device);
   const progress = (before = load.handled.size) =>
@@ -208,7 +210,7 @@ it('a declared queue keeps every job in order while stock workers scale from zer
   }
   load.window = Number.NEGATIVE_INFINITY;
   await eventually(async () => expect(await command(cluster, 3, 'groups list')).toMatch(/ 0 of 0 +~?\d{3} .* yes /));
-  expect(await command(cluster, 3, 'groups delete workers --dry-run')).toMatch(/would be deleted, with .*\d{3} queued/);
+  expect(await command(cluster, 3, 'queues delete workers --dry-run')).toMatch(/would be deleted, with .*\d{3} queued/);
 
   for (let index = 0; index < 4; index++) load.startWorker(cluster, index, 'clean');
   await eventually(() => expect(load.acknowledged.filter((job) => !load.handled.has(job))).toEqual([]));
@@ -245,7 +247,7 @@ it('with split roles, every node shows the backlog, and a reload adds a delivery
   await eventually(async () => expect((await backlogAt(2)) + (await backlogAt(3))).toBe(777));
   await expect(command(cluster, 1, 'groups resend workers')).rejects.toThrow('has no delivery limit');
 
-  await writeFile(config, `${shards}mqtt.topics.share_groups = ["workers max_deliveries=5"]`);
+  await writeFile(config, `${shards}queues.workers.max_deliveries = 5`);
   for (const node of [2, 3]) await command(cluster, node, 'reload');
   expect(await command(cluster, 1, 'groups show workers')).toMatch(/limit +5.*worker-2 +2 +offline.*worker-3 +3/s);
   const worker = await connect(cluster.urlOf(2), {
@@ -259,7 +261,7 @@ it('with split roles, every node shows the backlog, and a reload adds a delivery
   await eventually(() => expect(deadLetters).toEqual(['500']));
 
   // The operator's stream replaces the default one, and keeps its messages.
-  await appendFile(config, '\nmqtt.topics.streams = ["refused keep=90d $refused/#"]');
+  await appendFile(config, '\nstreams.refused = { filter = "$refused/#", retention = "90d" }');
   for (const node of [2, 3]) await command(cluster, node, 'reload');
   expect(await command(cluster, 1, 'groups resend workers')).toContain('Resending 1 dead letter');
 }, 240_000);

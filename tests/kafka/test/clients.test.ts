@@ -8,9 +8,9 @@ import { configure } from '../src/robustmq.js';
 
 /** Several partitions and a denied device leave gaps between the offsets. */
 const CONFIG = `
-mqtt.topics.streams = ["sensors sensors/#"]
+streams.sensors.filter = "sensors/#"
 mqtt.acl.rules = ["deny subscribe sensors/9", "allow all #"]
-kafka = { bind = "127.0.0.1:0", partitions = ["sensors=4"] }`;
+kafka = { bind = "127.0.0.1:0", topics.sensors.partitions = 4 }`;
 
 /** The sort is stable, so it keeps the order of each key. */
 const byKey = (lines: readonly string[]) =>

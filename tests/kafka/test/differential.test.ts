@@ -36,9 +36,9 @@ const DIFFERENCES: Readonly<Record<string, readonly [result: string, guide: stri
 };
 
 const CONFIG = `
-mqtt.topics.streams = ${JSON.stringify(['sensors', 'idle', 'spread', 'secret'].map((name) => `${name} keep=7d ${name}/#`))}
+${['sensors', 'idle', 'spread', 'secret'].map((name) => `streams.${name}.filter = "${name}/#"`).join('\n')}
 mqtt.acl.rules = ["deny subscribe secret/#", "allow all #"]
-kafka = { bind = "127.0.0.1:0", partitions = ["idle=3", "spread=3"] }`;
+kafka = { bind = "127.0.0.1:0", topics.idle.partitions = 3, topics.spread.partitions = 3 }`;
 
 async function resultsOf(address: string): Promise<Record<string, string>> {
   const lines = await java('Launcher', 'Operations', address).output();
