@@ -47,7 +47,7 @@ it('one click logs in, and a published message shows its recipients', async () =
     };
     expect(await ask('/login', { code: link.hash.replace('#in=', '') })).toMatchObject({ role: 'admin' });
     const overview = await ask('/overview');
-    expect(overview).toMatchObject({ alarms: [], nodes: [{ nodeId: 1, state: { phase: 'ready' } }] });
+    expect(overview).toMatchObject({ alarms: [], nodes: [{ nodeId: 1, state: { phase: 'running' } }] });
 
     client = await mqtt.connectAsync(overview.respondingNodeListeners[0], { clientId: 'hub' });
     await client.subscribeAsync('hello/#', { qos: 1 });
