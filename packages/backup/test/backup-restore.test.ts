@@ -151,7 +151,7 @@ describe('a restore', () => {
   });
 
   it('lists the settings that differ, without secrets', async () => {
-    const loaded = configWith('mqtt.topics.streams=a a/#', 'storage.redis.url=redis://u:hunter2@127.0.0.1:1');
+    const loaded = configWith('streams.a.filter=a/#', 'storage.redis.url=redis://u:hunter2@127.0.0.1:1');
     const backup = await readFile(join(FORMAT_1, 'files/2026-12-26T03-18-29Z-5f3a9c1e-settings.toml'), 'utf8');
     expect(differingSettings({ backup, here: printConfig(loaded) })).toEqual([
       '  node_id: 1 in the backup, 5 here',
@@ -181,7 +181,7 @@ describe('a restore', () => {
     [7, [expect.stringMatching(/retained_max_age .*: 1 retained message$/)]],
     [9, []],
   ])('counts the retained messages that exceed a maximum age of %d days', async (days, expected) => {
-    const { ageWarnings } = await restore(FORMAT_1, `mqtt.limits.retained_max_age_seconds=${days * 86_400}`);
+    const { ageWarnings } = await restore(FORMAT_1, `mqtt.limits.retained_max_age=${days}d`);
     expect(ageWarnings).toEqual(expected);
   });
 
@@ -307,7 +307,7 @@ describe('a backup directory', () => {
 
   it("leaves the disk reserve free if it shares a file system with the node's data", async () => {
     const { bavail, bsize } = await statfs(directory);
-    const loaded = configWith(`journal.disk_reserve_bytes=${Math.min(bavail * bsize, 2 ** 40)}`);
+    const loaded = configWith(`journal.disk_reserve_size=${Math.min(bavail * bsize, 2 ** 40)}B`);
     const open = () => openTarget(join(directory, 'new/backup'), loaded, signal);
     await open().put('files/a', [Buffer.from('the node is on another machine')]);
     await mkdir(loaded.config.data_path);

@@ -32,7 +32,6 @@ describe('a variable', () => {
   it.each([
     ['email-jobs', '[queues.email-jobs]\nfilter = "mail/#"', []],
     ['Email.Jobs', '[queues."Email.Jobs"]\nfilter = "mail/#"', []],
-    ['email-jobs', 'mqtt.topics.share_groups = ["email-jobs filter=mail/#"]', []],
     ['email-jobs', '', ['queues.email-jobs.filter=mail/#']],
     ['email_jobs', 'queues.email_jobs.filter = "mail/#"\nqueues.email-jobs.filter = "b"', []],
   ])('reaches the queue %s of %j', (name, toml, set) => {
@@ -53,7 +52,6 @@ describe('a variable', () => {
   it.each([
     ['queues.email-jobs.filter = "a"\nqueues.Email_Jobs.filter = "b"', CONSUMERS, 'fits more than one'],
     ['queues.email-jobs.filter = "a"', { ROBUSTMQ_QUEUES__EMAIL_JOBS__FILTER: 'b' }, 'defines a new entry'],
-    ['', { ...CONSUMERS, ROBUSTMQ_MQTT__TOPICS__SHARE_GROUPS: 'email-jobs filter=a' }, 'a list in another variable'],
   ])('keeps its name beside %j, with a warning', (toml, variables, why) => {
     const { config, warnings } = load(toml, variables);
     expect(Object.keys(config.queues)).toContain('email_jobs');
@@ -75,12 +73,9 @@ describe('a list', () => {
     proxy_protocol: '10.0.0.1',
     trusted_proxies: '10.0.0.1',
     lost_disks: '6f1c1c0e-8a52-4b6e-9d55-0c1f4d1f2a3b',
-    streams: 'a a',
-    share_groups: 'a filter=a',
-    partitions: 'a=2',
   };
   const lists = allSettings()
-    .filter(({ item }) => item !== undefined)
+    .filter(({ item, path }) => item !== undefined && path.at(-1) !== 'streams') // that list must be empty
     .map(({ path, choices }) => [path.join('.').replace('NAME', 'b'), choices?.[0] ?? ITEMS[path.at(-1) ?? ''] ?? 'a']);
 
   it.each(lists)('%s takes an array or a single value from every source', (key, item) => {

@@ -5,12 +5,11 @@ const load = (...settings: readonly string[]) =>
   loadConfig({ set: settings.map((one) => `kafka.${one}`), environment: readEnvironment({}) }).config;
 
 it('the Kafka listeners are off by default', () => {
-  expect(load().kafka).toMatchObject({ bind: 'off', tls: { bind: 'off' }, partitions: [] });
+  expect(load().kafka).toMatchObject({ bind: 'off', tls: { bind: 'off' } });
 });
 
 it.each([
-  ['partitions=sensors=65', 'kafka.topics.sensors.partitions must be at most 64'],
-  ['partitions=sensors=2,sensors=4', 'lists sensors twice'],
+  ['topics.sensors.partitions=65', 'kafka.topics.sensors.partitions must be at most 64'],
   ['advertise=0.0.0.0:9092', 'an address that clients can connect to'],
   ['tls.bind=[::]:9093', 'kafka.tls.advertise is required'],
   ['tls.bind=[::]:9093', 'kafka.tls.cert is required'],

@@ -27,6 +27,7 @@ start() {
 
 case ${words[0]} in
   daemon-reload) exit ;;
+  show) exec cat "/run/${words[1]}.pid" ;; # only MainPID is asked for
   start | stop | restart | reload | is-active) ;;
   enable)
     SYSTEMD_OFFLINE=1 systemctl.real enable "${words[@]:1}"

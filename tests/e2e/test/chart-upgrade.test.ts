@@ -19,7 +19,7 @@ const KINDS = {
   '/apis/apps/v1': ['StatefulSet', 'Deployment'],
   '/apis/policy/v1': ['PodDisruptionBudget'],
   '/apis/autoscaling/v2': ['HorizontalPodAutoscaler'],
-  '/api/v1': ['Secret', 'Pod', 'ConfigMap', 'Service'],
+  '/api/v1': ['Secret', 'ConfigMap', 'Service'],
 };
 const GROUPS = Object.keys(KINDS).flatMap((path) => {
   const [, , name, version] = path.split('/');
@@ -111,11 +111,26 @@ it('a move to join keeps the pods and their plaintext', async () => {
   await expect(upgrade(FIVE_IDS, reused)).rejects.toThrow('Set join.replicas');
 });
 
-it('a release cannot leave join, and one that an earlier chart let leave can return', async () => {
+it('a release cannot leave join', async () => {
   await expect(upgrade(JOIN, '')).rejects.toThrow('this release uses join');
-  const { spec } = renderChart(JOIN).set.spec.template;
-  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'robustmq-0' }, spec };
-  expect(await upgrade([...renderChart().objects, pod], JOIN)).toEqual({ robustmq: 3 });
+});
+
+it.each([
+  ['settings: { start: { deadline_ms: 3600000 } }', 'deadline_ms = 3600000'],
+  ['settings: { mqtt: { topics: { streams: ["a a/#"] } } }', 'streams = ["a a/#"]'],
+  ['split: { enabled: true, broker: { settings: { kafka: { partitions: ["a=2"] } } } }', 'partitions = ["a=2"]'],
+  ['env: [{ name: ROBUSTMQ_JOURNAL__RETENTION_MS, value: "5" }]', 'ROBUSTMQ_JOURNAL__RETENTION_MS'],
+])('refuses %s, with which no pod would start', async (values, name) => {
+  await expect(upgrade('', values)).rejects.toThrow(name);
+});
+
+it('accepts current settings that resemble refused ones', async () => {
+  const settings = `settings:
+  mqtt: { topics: { streams: [] } }
+  kafka: { topics: { a: { partitions: 2 } } }
+  queues: { jobs_ms: { filter: a } }
+  bridges: { b: { headers: { delay_ms: "5" } } }`;
+  expect(await upgrade('', settings)).toEqual({ robustmq: 3 });
 });
 
 it('split.meta.replicas is ignored, with a warning', async () => {
@@ -140,26 +155,11 @@ it('with autoscaling, an upgrade neither adds nor removes replicas, because a re
   expect(await next(renderChart(values).objects)).toBeUndefined();
   const enabled = await render(SPLIT, values);
   expect(await next(enabled)).toBe(9);
-  const of080 = edited(enabled, 'Deployment', ({ metadata }) => Object.assign(metadata, { annotations: {} }));
-  expect(await next(of080)).toBe(9);
-  const of070 = edited(of080, 'Deployment', ({ spec }) =>
-    Object.assign(spec.template.spec.containers[0], { image: 'robustmq:0.7.0' }),
-  );
-  expect(await next(of070)).toBeUndefined();
   const applied = (owned: object) => {
     const managedFields = [{ manager: 'helm', operation: 'Apply', fieldsV1: { 'f:spec': owned } }];
-    return edited(of080, 'Deployment', ({ metadata }) => Object.assign(metadata, { managedFields }));
+    return edited(enabled, 'Deployment', ({ metadata }) => Object.assign(metadata, { managedFields }));
   };
   expect([await next(applied({ 'f:replicas': {} })), await next(applied({}))]).toEqual([9, undefined]);
-});
-
-it("a user's startup probe does not change the mode", async () => {
-  const { objects, set } = renderChart();
-  const { spec } = set.spec.template;
-  Object.assign(spec.containers[0], { startupProbe: { failureThreshold: 1800 } });
-  const probed = [...objects, { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'robustmq-0' }, spec }];
-  expect(await upgrade(probed, '')).toEqual({ robustmq: 3 });
-  await expect(upgrade(probed, JOIN)).rejects.toThrow('the running pods use no TLS');
 });
 
 it('kubectl scale removes no voter, and an existing cluster never gets bootstrap', async () => {

@@ -23,43 +23,37 @@ afterEach(async () => {
 
 const write = (name: string, text: string) => writeFileSync(join(cwd, name), text);
 
-itWith('taplo', 'the JSON Schema')(
-  'Taplo accepts the files of the manual and earlier forms, and finds mistakes',
-  () => {
-    const schema = pathToFileURL(join(repositoryRoot, 'config/robust-server.schema.json')).href;
-    const check = (texts: readonly string[]) => {
-      for (const [n, text] of texts.entries()) write(`${n}.toml`, text.replace(/^#:schema.*/, ''));
-      const files = texts.map((_, n) => `${n}.toml`);
-      const { status, stderr } = spawnSync('taplo', ['check', '--schema', schema, ...files], { cwd, encoding: 'utf8' });
-      return { status, stderr };
-    };
-    const blocks = pagesIn(repositoryRoot).flatMap((page) => blocksIn(repositoryRoot, page));
-    const manual = blocks.filter(({ language }) => language === 'toml').map(({ text }) => text);
-    const shipped = spawnSync('git', ['ls-files', 'config/*.toml', 'examples/*.toml', 'packaging/*.toml'], {
-      cwd: repositoryRoot,
-      encoding: 'utf8',
-    });
-    const files = shipped.stdout
-      .trim()
-      .split('\n')
-      .map((file) => readFileSync(join(repositoryRoot, file), 'utf8'));
-    const others = [
-      'journal.retention_ms = 5\nmqtt.topics.streams = ["a a"]',
-      'queues.a.retry_delay = "off"',
-      'bridges.a.url = "mqtt://a"',
-    ];
-    expect(manual.length).toBeGreaterThan(30);
-    expect(check([...manual, ...files, ...others])).toEqual({ status: 0, stderr: expect.any(String) });
-    // Taplo can exit before it has written all its messages, so only the status is reliable.
-    for (const mistake of [
-      'journal.retention = 30',
-      'streams.a.max_size = "5GB"',
-      'queues.a.filtre = "a"',
-      'log.level = "loud"',
-    ])
-      expect([mistake, check([mistake]).status]).toEqual([mistake, 1]);
-  },
-);
+itWith('taplo', 'the JSON Schema')('Taplo accepts the files of the manual, and finds mistakes', () => {
+  const schema = pathToFileURL(join(repositoryRoot, 'config/robust-server.schema.json')).href;
+  const check = (texts: readonly string[]) => {
+    for (const [n, text] of texts.entries()) write(`${n}.toml`, text.replace(/^#:schema.*/, ''));
+    const files = texts.map((_, n) => `${n}.toml`);
+    const { status, stderr } = spawnSync('taplo', ['check', '--schema', schema, ...files], { cwd, encoding: 'utf8' });
+    return { status, stderr };
+  };
+  const blocks = pagesIn(repositoryRoot).flatMap((page) => blocksIn(repositoryRoot, page));
+  const manual = blocks.filter(({ language }) => language === 'toml').map(({ text }) => text);
+  const shipped = spawnSync('git', ['ls-files', 'config/*.toml', 'examples/*.toml', 'packaging/*.toml'], {
+    cwd: repositoryRoot,
+    encoding: 'utf8',
+  });
+  const files = shipped.stdout
+    .trim()
+    .split('\n')
+    .map((file) => readFileSync(join(repositoryRoot, file), 'utf8'));
+  const others = ['mqtt.topics.streams = []', 'queues.a.retry_delay = "off"', 'bridges.a.url = "mqtt://a"'];
+  expect(manual.length).toBeGreaterThan(30);
+  expect(check([...manual, ...files, ...others])).toEqual({ status: 0, stderr: expect.any(String) });
+  // Taplo can exit before it has written all its messages, so only the status is reliable.
+  for (const mistake of [
+    'journal.retention = 30',
+    'journal.retention_ms = 5',
+    'streams.a.max_size = "5GB"',
+    'queues.a.filtre = "a"',
+    'log.level = "loud"',
+  ])
+    expect([mistake, check([mistake]).status]).toEqual([mistake, 1]);
+});
 
 it('a file is loaded only if --config or ROBUSTMQ_CONFIG names it', async () => {
   write('robust-server.toml', 'node_id = 0');
@@ -84,9 +78,12 @@ async function firstMessage(client: MqttClient, filter: string) {
   return await received;
 }
 
-it('entries that are rewritten as tables keep their messages, and only a new queue gets retries', async () => {
+it('tables that are edited keep their messages, and only a new queue gets retries', async () => {
   write('robust-server.toml', '');
-  write('node.toml', '[mqtt.topics]\nstreams = ["s keep=30d s/#"]\nshare_groups = ["old filter=jobs/#"]');
+  write(
+    'node.toml',
+    'streams.s.filter = "s/#"\nqueues.old = { filter = "jobs/#", max_deliveries = "off", retry_delay = "off" }',
+  );
   const options = { cwd, env: { ROBUSTMQ_CONFIG: 'node.toml' }, dataPath: join(cwd, 'data') };
   const server = new ServerProcess(options);
   cleanups.push(() => server.end());

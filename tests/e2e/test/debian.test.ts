@@ -92,12 +92,21 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
 
     // A server that would not start again keeps running.
     const upgraded = await root.run(SERVER_PID);
-    const refusal = await root.run(`cp ${CONFIG} /tmp/valid.toml && echo 'unknown = 1' >> ${CONFIG}
+    const refusal =
+      await root.run(`cp ${CONFIG} /tmp/valid.toml && printf '[start]\\ndeadline_ms = 1000\\n' >> ${CONFIG}
       dpkg-reconfigure robustmq 2>&1; cat /tmp/valid.toml > ${CONFIG}`);
-    expect(refusal).toContain('the server was not restarted');
+    expect(refusal).toMatch(/write deadline = "1s" in \[start\].*the server was not restarted.*backups may fail/s);
     expect(await root.run(SERVER_PID)).toBe(upgraded);
 
     await root.run('systemctl stop robustmq');
+    // The variables of the service are checked too. This process stands in for a server that has accepted them.
+    const ofVariable = await root.run(`ROBUSTMQ_ZONE="it's" ROBUSTMQ_START__DEADLINE_MS=2000 sh -c '
+      echo $$ >/run/robustmq.service.pid; env -u ROBUSTMQ_ZONE -u ROBUSTMQ_START__DEADLINE_MS dpkg-reconfigure robustmq 2>&1
+      rm /run/robustmq.service.pid'`);
+    expect(ofVariable).toMatch(/write ROBUSTMQ_START__DEADLINE=2s.*the server was not restarted/s);
+    const whileStopped = await root.run(`echo 'unknown = 1' >> ${CONFIG}
+      dpkg-reconfigure robustmq 2>&1; cat /tmp/valid.toml > ${CONFIG}`);
+    expect(whileStopped).toContain('it may not start');
     const asRoot = root.start(`exec robust-server start --config ${CONFIG}`);
     await asRoot.until(/running as root.*"msg":"ready"/s);
     await root.run(`robust-server stop --config ${CONFIG}`);

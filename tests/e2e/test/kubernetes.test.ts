@@ -62,7 +62,7 @@ it('a pod waits for full replication before it stops, and still has time to shut
 
 it('the server accepts the rendered settings', async () => {
   const example = blocksIn(repositoryRoot, PAGE).find(({ language }) => language === 'yaml')?.text;
-  const single = 'nodeIds: [1]\nfounders: [1]\nsettings: { meta: { disk_reserve_bytes: 100000000 } }';
+  const single = 'nodeIds: [1]\nfounders: [1]\nsettings: { meta: { disk_reserve_size: 100MiB } }';
   const tables = `settings:
   start: { deadline: 5m }
   queues: { workers: { filter: "jobs/#", max_deliveries: 5, retry_delay: "off" } }
@@ -215,7 +215,7 @@ it('the objects match each other, and the ports and directories of the server', 
   expect(dockerfile()).toContain(`ROBUSTMQ_DATA_PATH=${mount?.mountPath}\n`);
   // The image's user must own the volume.
   expect(template.spec.securityContext).toMatchObject({ runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 });
-  expect(template.spec.terminationGracePeriodSeconds).toBeGreaterThan(20); // shutdown.deadline_ms
+  expect(template.spec.terminationGracePeriodSeconds).toBeGreaterThan(20); // shutdown.deadline
 });
 
 (process.platform === 'linux' ? it : test.skip)(

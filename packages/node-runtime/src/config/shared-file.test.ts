@@ -106,7 +106,7 @@ it.each([
 });
 
 it('prints the cluster settings so that another node reads the same', () => {
-  const inherited = ['journal.retention_ms=1234', 'queues.q.filter="a b/#"'];
+  const inherited = ['journal.retention=1234ms', 'queues.q.filter="a b/#"'];
   const node = own(...inherited, 'mqtt.acl.default=deny', 'mqtt.limits.max_connections=7');
   const { config } = withSharedFile(own(), file(printClusterSettings(node, ['mqtt.acl'])));
   expect(config).toEqual(own(...inherited).config);

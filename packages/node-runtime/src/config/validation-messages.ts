@@ -1,7 +1,7 @@
 import { maskUrl, maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import type { z } from 'zod';
 import { type Setting, settingAt } from './schema-key-tree.js';
-import { publicValue, quantityAdvice, unitOf } from './units.js';
+import { publicValue, unitOf } from './units.js';
 
 const LISTED_PROBLEMS_MAX = 100;
 
@@ -54,9 +54,7 @@ function describeIssue(issue: Issue, path: readonly string[]): string {
 function valueAdvice(input: unknown, setting: Setting): string | undefined {
   if (setting.kind === 'list') return typeof input === 'string' ? listAdvice(input, setting) : undefined;
   if (setting.kind !== 'number') return undefined;
-  const name = setting.path.at(-1) ?? '';
-  const unit = unitOf(name);
-  return noLimitAdvice(input, setting, (amount) => amount) ?? (unit && quantityAdvice(name, input, unit));
+  return noLimitAdvice(input, setting, (amount) => amount);
 }
 
 /** Suggests the list syntax for comma-separated text, unless the text must not be repeated in a message. */

@@ -12,7 +12,7 @@ import { enforcedRules, RULE_KEYS } from './node-settings.js';
 /** What is known about the settings of a broker. */
 export interface BrokerView extends Pick<SettingsRecord, 'digests' | 'acl'> {
   readonly node: number;
-  /** Undefined for a broker of 0.7.0, of which only the digests are known. */
+  /** Undefined for a broker without a record, of which only the digests are known. */
   readonly retention?: SettingsRecord['retention'] | undefined;
 }
 

@@ -21,8 +21,8 @@ export class OtherBrokers {
   readonly #nodeId: number;
   #rows: readonly NodeRow[] = [];
   #states: ReadonlyMap<number, NodeState> = new Map();
-  /** The last digests of the brokers of 0.7.0, which write no record. They still count while such a broker restarts. */
-  readonly #legacyDigests = new Map<number, string>();
+  /** The last digests of the brokers that answer probes but write no record. They count while such a broker restarts. */
+  readonly #probedOnly = new Map<number, string>();
 
   constructor(here: number) {
     this.#nodeId = here;
@@ -32,27 +32,26 @@ export class OtherBrokers {
     this.#rows = rows;
     this.#states = states;
     for (const [node, { settingDigests, recordsSettings }] of states)
-      if (recordsSettings) this.#legacyDigests.delete(node);
-      else if (settingDigests !== undefined) this.#legacyDigests.set(node, settingDigests);
-    for (const node of this.#legacyDigests.keys()) {
+      if (recordsSettings) this.#probedOnly.delete(node);
+      else if (settingDigests !== undefined) this.#probedOnly.set(node, settingDigests);
+    for (const node of this.#probedOnly.keys()) {
       const row = rows.find(({ id }) => id === node);
-      // A node that has a record but sends no digests has been upgraded from 0.7.0. If it has both, it may have been
-      // downgraded, and its digests take precedence over the outdated record.
-      const isUpgraded =
+      // While a node sends digests without recording them, they take precedence over its outdated record.
+      const isRecorded =
         (row?.settings ?? row?.formerSettings) !== undefined && states.get(node)?.settingDigests === undefined;
-      if (row === undefined || isUpgraded || (row.state === 'stopped' && !row.joined && !row.isInJournal))
-        this.#legacyDigests.delete(node);
+      if (row === undefined || isRecorded || (row.state === 'stopped' && !row.joined && !row.isInJournal))
+        this.#probedOnly.delete(node);
     }
   }
 
   get isEmpty(): boolean {
-    return this.#legacyDigests.size === 0 && this.#rows.every(({ settings }) => settings === undefined);
+    return this.#probedOnly.size === 0 && this.#rows.every(({ settings }) => settings === undefined);
   }
 
   /** The rows with a valid record, including that of this node. */
   get recorded(): (NodeRow & { readonly settings: SettingsRecord })[] {
     return this.#rows.flatMap(({ settings, ...row }) =>
-      settings && !this.#legacyDigests.has(row.id) ? { ...row, settings } : [],
+      settings && !this.#probedOnly.has(row.id) ? { ...row, settings } : [],
     );
   }
 
@@ -72,7 +71,7 @@ export class OtherBrokers {
         formerSettings ? [[id, formerSettings.supplies] as const] : [],
       ),
       ...Array.from(
-        this.#legacyDigests,
+        this.#probedOnly,
         ([id, digests]) => [id, suppliedBy(Object.keys(decodeDigests(digests)))] as const,
       ),
     ];
@@ -119,12 +118,12 @@ export class OtherBrokers {
       const unrecorded = probed.filter((key) => key.endsWith('_file') || isOfNode(key));
       return compare({ node, ...settings }, [...new Set([...keys, ...unrecorded])]);
     });
-    const legacy = [...this.#legacyDigests].flatMap(([node, probed]) => {
+    const probedOnly = [...this.#probedOnly].flatMap(([node, probed]) => {
       if (this.#rows.some(({ id, lacksBrokerRole }) => id === node && lacksBrokerRole)) return [];
       const digests = decodeDigests(probed);
       return compare({ node, digests }, probedKeys(digests));
     });
-    return [...recorded, ...legacy];
+    return [...recorded, ...probedOnly];
   }
 }
 

@@ -26,7 +26,7 @@ export type WantedSource = { readonly source: SharedSource | undefined } | { rea
 
 export interface SourceInputs {
   readonly nodeId: number;
-  /** Whether the node has joined with a data directory of 0.8.0 or later. */
+  /** Whether the node has joined, and its data directory has `inherits`. */
   readonly hasJoined: boolean;
   /** This broker's record in the metadata. */
   readonly record: Pick<SettingsRecord, 'source'> | undefined;

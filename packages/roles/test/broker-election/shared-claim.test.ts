@@ -213,7 +213,10 @@ it.each([
   [['meta.peers.1=a:1', 'meta.peers.2=b:1'], 'together'],
   [['meta.peers.1=a:1', 'meta.peers.2=b:1', 'mqtt.cluster.brokers=one'], 'alone'],
   [['meta.peers.1=a:1', 'meta.peers.2=b:1', 'storage.type=level'], 'alone: the storage level (storage.type) supports'],
-  [['meta.peers.1=a:1', 'meta.peers.2=b:1', 'mqtt.topics.streams=s store=memory a/#'], 'alone: a stream is stored'],
+  [
+    ['meta.peers.1=a:1', 'meta.peers.2=b:1', 'streams.s.filter=a/#', 'streams.s.store=memory'],
+    'alone: a stream is stored',
+  ],
   [['roles=broker', 'meta.peers.2=b:1'], 'together'],
   [['mqtt.cluster.brokers=many'], 'together'],
 ])('a node with %j serves %s', async (set, wanted) => {

@@ -37,7 +37,7 @@ it('a complete response is read, and waiting for a response times out', async ()
 
 it("the stop command reads the shutdown timeout from the server's directory", async () => {
   const path = await mkdtemp(join(tmpdir(), 'robustmq-control-'));
-  const { config } = loadConfig({ set: [`data_path=${path}`, 'shutdown.deadline_ms=60000'] });
+  const { config } = loadConfig({ set: [`data_path=${path}`, 'shutdown.deadline=1m'] });
   const disk = nodeDisk();
   {
     await using _held = await openDataDirectory(

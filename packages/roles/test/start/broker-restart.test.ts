@@ -329,14 +329,14 @@ it('in standby, rejects settings with which it could not start', async () => {
 });
 
 it('refuses a reload that removes the last stream of a backend, unless a storage rule keeps it open', async () => {
-  const serving = new ServingNode(await newDirectory(), [...SETTINGS, 'mqtt.topics.streams=["a store=level a/#"]']);
+  const serving = new ServingNode(await newDirectory(), [...SETTINGS, 'streams.a.filter=a/#', 'streams.a.store=level']);
   await serving.serve();
   serving.set = SETTINGS;
   const refused = serving.heard('not reloaded: level may hold queued messages');
   serving.hangUp();
   await refused;
   serving.set = [...SETTINGS, 'storage.rules=["level"]'];
-  const applied = serving.heard('applied: mqtt.topics.streams');
+  const applied = serving.heard('applied: streams');
   serving.hangUp();
   await applied;
   expect(runningBroker(serving.node)?.streams.status.active).toEqual([]);

@@ -35,13 +35,13 @@ async function check(...set: string[]): Promise<string> {
 
 it('accepts a configuration with which a server starts, and creates no directory', async () => {
   expect(await check()).toBe('valid');
-  expect(await check('mqtt.topics.streams=["s keep=1d a/#"]', 'mqtt.acl.rules=["allow all #"]')).toBe('valid');
+  expect(await check('streams.s.filter=a/#', 'mqtt.acl.rules=["allow all #"]')).toBe('valid');
   expect(existsSync(join(directory, 'data'))).toBe(false);
 });
 
 it.each([
-  ['mqtt.topics.streams=["s keep=1x a/#"]', /the stream "s keep=1x a\/#" cannot be read/],
-  ['mqtt.topics.streams=["s store=tape a/#"]', /names the storage "tape"/],
+  ['streams.s={ filter = "a/#", retention = "1x" }', /streams.s.retention must be a duration/],
+  ['streams.s={ filter = "a/#", store = "tape" }', /names the storage "tape"/],
   ['mqtt.topics.rewrite=["both a -> ${1}"]', /the rewrite rule .* cannot be read/],
   ['mqtt.topics.auto_subscribe=["qos=3 a"]', /qos=3/],
   ['mqtt.acl.rules=["allow everything"]', /the access rule "allow everything" cannot be read/],
@@ -58,7 +58,7 @@ it.each([
 
 it.each([
   [['kafka.bind=127.0.0.1:9092'], [expect.stringMatching(/Kafka consumers see no topic.*streams.sensors.filter/)]],
-  [['kafka.bind=127.0.0.1:9092', 'mqtt.topics.streams=["s a/#"]', 'kafka.partitions=s=2'], []],
+  [['kafka.bind=127.0.0.1:9092', 'streams.s.filter=a/#', 'kafka.topics.s.partitions=2'], []],
   [[], []],
 ])('warns about a Kafka listener only if it has no stream: %j', async (settings, expected) => {
   const lines: string[] = [];

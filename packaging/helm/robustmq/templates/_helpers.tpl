@@ -91,15 +91,11 @@ Values such as `split` and `zones` may be missing, because `helm upgrade --reuse
 {{/*
 The `replicas` of an autoscaled Deployment, or nothing. Removing the field resets it to 1, so an upgrade must not remove it,
 and must not add it either, because a rollback would remove it. With server-side apply, it can go once Helm no longer owns it.
-Releases without the annotation had it, except at their installation with autoscaling, and with autoscaling in chart 0.7.0.
+A Deployment without the annotation was not autoscaled, and has the field.
 */}}
 {{- define "robustmq.keptReplicas" -}}
 {{- with lookup "apps/v1" "Deployment" .Release.Namespace .name }}
-{{- $wasScaled := lookup "autoscaling/v2" "HorizontalPodAutoscaler" $.Release.Namespace $.name }}
-{{- $isOfChart07 := and (hasSuffix ":0.7.0" (first .spec.template.spec.containers).image) (not $.Values.image.tag) }}
-{{- $recorded := dig "metadata" "annotations" "robustmq/replicas" "" . }}
-{{- $isKept := not (and $wasScaled (or (eq (int $.Release.Revision) 2) $isOfChart07)) }}
-{{- if $recorded }}{{ $isKept = eq $recorded "set" }}{{ end }}
+{{- $isKept := eq (dig "metadata" "annotations" "robustmq/replicas" "set" .) "set" }}
 {{- range .metadata.managedFields }}
 {{- if and (eq .manager "helm") (eq .operation "Apply") }}{{ $isKept = hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}{{ end }}
 {{- end }}

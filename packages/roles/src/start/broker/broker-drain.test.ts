@@ -99,12 +99,12 @@ describe('The clients of a node move to its peers', () => {
 
   it.each([
     [[], { delayMs: 5_000, durationMs: 10_000, clientsMs: 7_000 }],
-    [['shutdown.deadline_ms=25000'], { delayMs: 5_000, durationMs: 10_000, clientsMs: 10_000 }],
+    [['shutdown.deadline=25s'], { delayMs: 5_000, durationMs: 10_000, clientsMs: 10_000 }],
     [
       ['mqtt.cluster.drain_delay=13s', 'mqtt.cluster.drain=2s'],
       { delayMs: 13_000, durationMs: 2_000, clientsMs: 1_000 },
     ],
-    [['shutdown.deadline_ms=10000'], { delayMs: 2_500, durationMs: 5_000, clientsMs: 3_500 }],
+    [['shutdown.deadline=10s'], { delayMs: 2_500, durationMs: 5_000, clientsMs: 3_500 }],
   ])('before it stops, within the shutdown timeout: %j', async (set, times) => {
     const { done, shared } = setUp(AbortSignal.abort(), set);
     await shared[Symbol.asyncDispose]();

@@ -112,7 +112,7 @@ export async function checkConfig(
         context,
       ),
     );
-    // The running server may be an earlier release that accepts other settings, so that a restart would fail.
+    // The running server may be the previous release that accepts other settings, so that a restart would fail.
     if (problems.length === 0 && (await readRunningServer(path).catch(() => undefined)) !== undefined)
       await checkRedis(stored.config).catch((error: unknown) => {
         if (isRetryable(error)) warnings.add(`the settings of Redis were not checked: ${errorMessage(error)}`);
