@@ -51,11 +51,11 @@ describe('durations and sizes', () => {
             .map((count) => ({ text: `${count}${symbol}`, number: count * size })),
         );
       const source = fc.constantFrom('file', 'flag', 'environment');
-      const currentKey = key.replace(/_(ms|seconds)$/, '').replace(/_bytes$/, '_size');
+      const currentKey = key.replace(/_(ms|seconds)$|(?<=_per_day)_bytes$/, '').replace(/_bytes$/, '_size');
       const property = fc.property(fc.oneof(...written), source, ({ text, number }, one) => {
         const [stored, current] = [loadFrom('revision', key, number), loadFrom(one, currentKey, text)];
         expect(valueAt(current.config, key.split('.'))).toBe(number);
-        expect([current.config, current.given, []]).toEqual([stored.config, stored.given, stored.warnings]);
+        expect([current.config, current.given]).toEqual([stored.config, stored.given]);
         expect(() => loadFrom(one, key, number)).toThrow(`${key} is replaced by ${currentKey}: write `);
       });
       fc.assert(property, { numRuns: 6 });

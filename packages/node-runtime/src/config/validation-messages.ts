@@ -1,7 +1,7 @@
 import { maskUrl, maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import type { z } from 'zod';
 import { type Setting, settingAt } from './schema-key-tree.js';
-import { publicValue, unitOf } from './units.js';
+import { publicValue } from './units.js';
 
 const LISTED_PROBLEMS_MAX = 100;
 
