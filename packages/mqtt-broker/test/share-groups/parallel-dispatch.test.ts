@@ -131,14 +131,6 @@ it('goes back to one dispatcher for the workers of work(), once the running jobs
   await cluster.during(Promise.resolve(set.close()));
 });
 
-it('is refused while a broker runs an earlier release', async () => {
-  await start({ parallelDispatch: false });
-  const [{ key, value }] = (await cluster.meta.range({ prefix: 'mqtt/brokers/3' })).kvs as [never];
-  await cluster.meta.put(key, JSON.stringify({ ...JSON.parse(value), featureLevel: 3 }));
-  await cluster.pass(10);
-  await expect(declare({})).rejects.toMatchObject({ code: 'QUEUE_UNAVAILABLE' });
-});
-
 it('advises the option for a busy queue with one dispatcher', async () => {
   const worker = await start({ parallelDispatch: false, inflightMax: 1000 });
   const { shareGroups } = at(lives, 0).engine.admin;

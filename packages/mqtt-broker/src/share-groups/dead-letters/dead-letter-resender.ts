@@ -39,8 +39,8 @@ export interface DeadLetterResenderDeps {
   readonly tenant: string;
   readonly streams: StreamShards;
   readonly ids: readonly string[];
-  /** Lets the queues take over their dead letters, with any request to resend them. False during an upgrade. */
-  readonly importToQueues: () => Promise<boolean>;
+  /** Lets the queues take over their dead letters, with any request to resend them. */
+  readonly importToQueues: () => Promise<void>;
   readonly consumers: InProcessConsumers;
   readonly sharePolicies: ShareGroupPolicies;
   /** Returns the offset up to which a shard has been dispatched. */
@@ -190,7 +190,8 @@ export class DeadLetterResender {
 
   async #resendBatch(name: GroupName): Promise<'advanced' | 'wait'> {
     const { meta, streams, endOf } = this.#deps;
-    const isImported = this.#deps.sharePolicies.isQueue(name) && (await this.#deps.importToQueues());
+    const isImported = this.#deps.sharePolicies.isQueue(name);
+    if (isImported) await this.#deps.importToQueues();
     const record = decodeRecord((await meta.get(this.#keyOf(name)))?.value);
     if (record?.until === undefined) return 'wait';
     const { shard, offset: end } = record.until;
