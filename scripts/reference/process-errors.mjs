@@ -15,6 +15,8 @@ const TODO = {
   NODE_ID_TAKEN: 'Give this node another `node_id`, or stop the other process.',
   NODE_DECOMMISSIONED:
     'Remove the service or container of this node; see [Remove a node](../cluster.md#remove-a-node).',
+  RELEASE_TOO_OLD:
+    'Upgrade one release at a time, or stop all nodes and upgrade them together; see [Upgrade](../upgrade.md).',
   BROKER_TAKEN:
     'None: after a restart, this node serves alongside its peers or goes on standby. If the message names another cluster, give each cluster its own bucket, prefix or schema.',
   META_SILENT: 'Check the metadata nodes. The operation is retried.',

@@ -9,13 +9,22 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const [commit] = process.argv.slice(2);
-if (!commit) throw new Error('usage: build-earlier.mjs COMMIT');
+const [given] = process.argv.slice(2);
+if (!given) throw new Error('usage: build-earlier.mjs COMMIT');
 const root = fileURLToPath(new URL('../..', import.meta.url));
+const commit = releaseOf(given) ?? given;
 const cache = join(homedir(), '.cache/robustmq');
 const place = join(cache, `server-${commit}`);
 if (!existsSync(place)) build();
 console.log(join(place, 'bin/robust-server'));
+
+/** A recorded commit precedes the one that sets the version, and nodes admit each other by their versions. */
+function releaseOf(parent) {
+  const log = ['log', '--grep=^release: [0-9]', '--format=%P %H'];
+  const { stdout } = spawnSync('git', log, { cwd: root, encoding: 'utf8' });
+  const line = stdout?.split('\n').find((one) => one.startsWith(parent));
+  return line?.split(' ').at(-1).slice(0, 8);
+}
 
 function build() {
   mkdirSync(cache, { recursive: true });

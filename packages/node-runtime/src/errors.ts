@@ -73,6 +73,11 @@ export const RUNTIME_ERRORS = {
     exitCode: EXIT_CODES.config,
     when: 'the node with this node_id was decommissioned, and cannot rejoin the cluster',
   },
+  RELEASE_TOO_OLD: {
+    next: 'never',
+    exitCode: EXIT_CODES.config,
+    when: 'a running node of the cluster has a release that is too old for a rolling upgrade',
+  },
   BROKER_TAKEN: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,

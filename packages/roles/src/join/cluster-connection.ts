@@ -9,7 +9,7 @@ import {
   type MembershipStatus,
   type MetaClient,
 } from '@robustmq/meta-raft/client';
-import { type Address, formatAddress, type LoadedConfig, parseAddress, RuntimeError } from '@robustmq/node-runtime';
+import { type Address, formatAddress, type LoadedConfig, parseAddress } from '@robustmq/node-runtime';
 import { CredentialMismatch } from '@robustmq/node-runtime/internal';
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { ClusterTls } from '@robustmq/node-runtime/tls';
@@ -18,6 +18,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { removePredecessor } from '../departure/remove-predecessor.js';
+import { assertNoOutdatedNode } from '../node-table/outdated-nodes.js';
 import { type PeerAccess, peerAccess } from '../rpc-clients/create-meta-client.js';
 import type { JoinEnvironment, OwnAddress } from './find-assignment.js';
 import { findOwnAddress, ipv6Advice, localHostTowards } from './own-address.js';
@@ -32,6 +33,8 @@ export interface ConnectionDeps {
   readonly tls: ClusterTls | undefined;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly signal?: AbortSignal;
+  readonly onWaiting?: (waitingFor: string) => void;
 }
 
 /** Asks the node at an address for its standing: whether it belongs to a cluster, and to which. Never rejects. */
@@ -42,9 +45,6 @@ export async function askStanding(calls: NodeCalls, address: string): Promise<An
       standing: standingSchema.parse(await calls.ask(address, { question: STANDING_QUERY, input: {} })),
     };
   } catch (error) {
-    // Only a version without `join` rejects the query, and such a node has an id.
-    if (error instanceof RuntimeError && error.code === 'USAGE')
-      return { address, standing: { processId: address, state: 'member', list: [], hasMetaRole: true } };
     return { address, error: errorMessage(error), hasOtherCredentials: error instanceof CredentialMismatch };
   }
 }
@@ -113,6 +113,11 @@ export class ClusterConnection implements JoinEnvironment, AsyncDisposable {
     const { loaded, clock } = this.#deps;
     const towards = (peer: Address) => localHostTowards(peer, loaded.config.grpc.bind, clock);
     return findOwnAddress(loaded, { membership, entry, localHostTowards: towards });
+  }
+
+  assertNoOutdatedNode(meta: MetaClient): Promise<void> {
+    const { clock, signal = new AbortController().signal, onWaiting: note = () => {} } = this.#deps;
+    return assertNoOutdatedNode({ self: undefined, signal }, { meta, calls: this.#calls, clock, note });
   }
 
   async removePredecessor(id: number, membership: MembershipStatus): Promise<string | undefined> {

@@ -60,6 +60,7 @@ async function attempt(
     membership: async () => membership,
     meta: () => meta,
     ownAddress: async (_, entry) => ({ address: entry ?? 'detected:1', is_detected: entry === undefined }),
+    assertNoOutdatedNode: async () => {},
     removePredecessor: async () => undefined,
     newId: () => 'new',
   });

@@ -65,6 +65,8 @@ export interface JoinEnvironment {
   meta(membership: MembershipStatus): MetaClient;
   /** The address of this node, which is not a voter. `entry` is its entry in the list, if it has one. */
   ownAddress(membership: MembershipStatus, entry: string | undefined): Promise<OwnAddress>;
+  /** Errors: RELEASE_TOO_OLD. */
+  assertNoOutdatedNode(meta: MetaClient): Promise<void>;
   /** Removes a dead node as an unforced `nodes delete` does, or returns why it cannot. */
   removePredecessor(id: number, membership: MembershipStatus): Promise<string | undefined>;
   /** Returns a UUID. */
@@ -90,8 +92,8 @@ interface Search {
 }
 
 /**
- * Errors: DATA_PATH_MISMATCH, NODE_DECOMMISSIONED, NODE_ID_TAKEN, CONFIG_INVALID; MetaError, after which it can be
- * repeated.
+ * Errors: DATA_PATH_MISMATCH, NODE_DECOMMISSIONED, NODE_ID_TAKEN, RELEASE_TOO_OLD, CONFIG_INVALID; MetaError, after
+ * which it can be repeated.
  */
 export async function findAssignment(node: JoiningNode, environment: JoinEnvironment): Promise<Attempt> {
   const probes = await Promise.all(node.record.list.map((address) => environment.probe(address)));
@@ -172,6 +174,7 @@ async function enroll(search: Search): Promise<Attempt> {
   const roles = rolesOf(node, isVoter);
   if (membership?.leader === undefined) return { waitingFor: describeMissingQuorum(probes, membership) };
   const meta = environment.meta(membership);
+  await environment.assertNoOutdatedNode(meta);
   const own = isVoter ? { address: entry, is_detected: false } : await addressOfNonVoter(search, membership);
   const self = joinedNodeOf(record.id, { ...own, roles }, node.machine);
   const joined = await listJoinedNodes(meta);

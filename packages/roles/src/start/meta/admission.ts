@@ -7,6 +7,7 @@
 import { randomUUID } from 'node:crypto';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { awaitFreeNodeId, JOIN_FILE, listNodes, type NodeRecord, readJoinRecord } from '@robustmq/node-runtime';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import { writeJsonFile } from '../../data-directory/atomic-json-write.js';
 import { readKnownMembers } from '../../data-directory/member-address-cache.js';
 import { assertNotAssigned, ensureClusterId, listJoinedNodes } from '../../join/joined-nodes.js';
@@ -14,12 +15,14 @@ import { readRaftIdentity } from '../../join/standing.js';
 import { type Node, runsRole } from '../../node/node.js';
 import { recordRaftId } from '../../node/restore-record.js';
 import { assertNotDecommissioned } from '../../node-table/decommission-record.js';
+import { assertNoOutdatedNode } from '../../node-table/outdated-nodes.js';
+import { peerAccess } from '../../rpc-clients/create-meta-client.js';
 import { retryUntilReady } from '../../rpc-clients/retry-until-ready.js';
 import { assertSameCluster, type RaftIds } from './cluster-guard.js';
 import { assertNotCopiedDirectory, checkAgainstRegisteredNodes, hasExited } from './identity-conflicts.js';
 import type { MetaRole } from './meta-role.js';
 
-/** Errors: NODE_ID_TAKEN, NODE_DECOMMISSIONED, DATA_PATH_MISMATCH, CONFIG_INVALID, the signal's reason. */
+/** Errors: NODE_ID_TAKEN, NODE_DECOMMISSIONED, RELEASE_TOO_OLD, DATA_PATH_MISMATCH, CONFIG_INVALID, the signal's reason. */
 export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal): Promise<void> {
   const { config, directory, clock, log, steps } = node;
   const { client: meta, guard } = role;
@@ -29,6 +32,8 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
     const raftIds = await raftIdsOf(node, role);
     const restore = await assertSameCluster(node, meta, raftIds);
     await assertNotDecommissioned(meta, id);
+    const calls = new NodeCalls(peerAccess(config, node.tls));
+    await assertNoOutdatedNode({ self: id, signal }, { meta, calls, clock, note: steps.note });
     if (config.join === undefined) await assertNotAssigned(meta, id, directory.id);
     // If this directory is a copy, the original may be starting too. It is not registered until its journal has
     // recovered, so probe its last known address.

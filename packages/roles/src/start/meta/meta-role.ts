@@ -12,6 +12,7 @@ import {
   type RpcServer,
   readJoinRecord,
 } from '@robustmq/node-runtime';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
@@ -20,8 +21,10 @@ import { cachedProbe } from '../../health/cached-probe.js';
 import { DISK_ADVICE } from '../../health/disk-monitor.js';
 import { ETCD_ALARMS, MetadataWriteHealth } from '../../health/metadata-write-health.js';
 import { followMovedVoters, publishAddress } from '../../join/follow-moved-voters.js';
+import { readRaftIdentity } from '../../join/standing.js';
 import { heapLimitBytes } from '../../memory/memory-monitor.js';
 import { closeOnRecovery, type MetaStatus, type Node, pathOf, runsRole } from '../../node/node.js';
+import { assertNoOutdatedNode } from '../../node-table/outdated-nodes.js';
 import { knownMetaEndpoints, metaClientFor, peerAccess } from '../../rpc-clients/create-meta-client.js';
 import type { MetadataStatus } from '../../status/status-descriptions.js';
 import { ClusterGuard } from './cluster-guard.js';
@@ -67,6 +70,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const own = { [config.node_id]: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   if (peers.length > 1) await assertNotCopiedDirectory(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
   using _missingPeersWatch = watchMissingPeers(node);
+  if (config.meta.join) await checkBeforeFirstVote(node, signal);
   const started = new AbortController();
   const closed = new AbortController();
   using _started = { [Symbol.dispose]: () => started.abort() };
@@ -150,6 +154,23 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     flush: async () => await meta.flush?.(),
     [Symbol.asyncDispose]: close,
   };
+}
+
+/**
+ * A new member gets its vote before its admission, and a refusal would then weaken the quorum. If the cluster does not
+ * respond, the check is left to the admission. Errors: RELEASE_TOO_OLD, the signal's reason.
+ */
+async function checkBeforeFirstVote({ config, tls, clock, steps }: Node, signal: AbortSignal): Promise<void> {
+  if ((await readRaftIdentity(config.data_path)) !== undefined) return;
+  const meta = await metaClientFor(config, { clock });
+  const calls = new NodeCalls(peerAccess(config, tls));
+  try {
+    await assertNoOutdatedNode({ self: config.node_id, signal }, { meta, calls, clock, note: steps.note });
+  } catch (error) {
+    if (!(error instanceof MetaError)) throw error;
+  } finally {
+    await meta.close();
+  }
 }
 
 async function diskReserveOf(node: Node): Promise<number> {

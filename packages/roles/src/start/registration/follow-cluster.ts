@@ -21,6 +21,7 @@ import { markFormerBrokers } from '../../node-table/former-brokers.js';
 import { FormerVoters } from '../../node-table/former-voters.js';
 import { activeIds } from '../../node-table/node-rows.js';
 import { NodeTable, readNodeRows } from '../../node-table/node-table.js';
+import { refuseOutdatedNodes } from '../../node-table/outdated-nodes.js';
 import { mismatchedNodes } from '../../rpc-clients/credential-probe.js';
 import { BackupMonitor } from '../../status/backup-monitor.js';
 import type { MetaRole } from '../meta/meta-role.js';
@@ -68,6 +69,7 @@ export function followCluster(
     });
   const updateExpected = background('recording the unreachable nodes', () => expected.update(table.rows));
   const markFormer = background('marking the former brokers', () => markFormerBrokers(meta, table.rows));
+  const refuseOutdated = background('refusing outdated nodes', () => refuseOutdatedNodes(table.rows, meta, log));
   const storeAlarm = background('storing the memory alarm', () => alarms.store());
   const excludeRemovedMembers = background('excluding removed members', async () => {
     if (!table.isLoaded) return;
@@ -87,6 +89,7 @@ export function followCluster(
 
   table.onChange(() => {
     if (signal.aborted) return;
+    refuseOutdated();
     updateExpected();
     markFormer();
     alarms.update(table.rows);
@@ -98,6 +101,7 @@ export function followCluster(
       storeAlarm();
       if (runsRole(node, 'journal')) excludeRemovedMembers();
       if (ticks % TICKS_PER_REVIEW === 0) {
+        refuseOutdated();
         updateExpected();
         markFormer();
         probeAbsent();
