@@ -60,29 +60,6 @@ it('a transfer starts again if its stream breaks between two slices', async () =
   expect(broken.map((path) => path.split('/').at(-1))).toEqual(['Append', 'ReadSliced']);
 });
 
-it('a node of the previous release gets no slices', async () => {
-  const paths: string[] = [];
-  let largestBytes = 0;
-  const previousRelease: ServerInterceptor = ({ path }, call) =>
-    new ServerInterceptingCall(call, {
-      start: (start) =>
-        start({
-          onReceiveMessage: (message, next) => {
-            paths.push(path);
-            largestBytes = Math.max(largestBytes, message.length ?? 0);
-            next(Object.assign(message, { takesSlices: undefined }));
-          },
-        }),
-      sendMetadata: (metadata, next) => {
-        metadata.remove('robustmq-takes-slices');
-        next(metadata);
-      },
-    });
-  await expectRoundTrip(new Server({ interceptors: [previousRelease] }));
-  expect(largestBytes).toBeGreaterThan(3 * MiB);
-  expect(paths.join()).not.toContain('ReadSliced');
-});
-
 it('slices are refused beyond their frame, and frames beyond the message limit', () => {
   const assembler = new FrameAssembler();
   expect(() => assembler.add(Buffer.of(255, 0, 0, 0))).toThrow('too large');

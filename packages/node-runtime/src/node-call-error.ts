@@ -23,19 +23,16 @@ export class CredentialMismatch extends NodeCallError {
   override name = 'CredentialMismatch';
 }
 
-// Releases up to 0.11 send and match only these words, so they must not change.
+// Commands match these words in the responses of the API, so they must not change.
 const ITS_VERSION = 'its version';
 const STILL_STARTING = 'it is still starting';
-
-/** How releases up to 0.13 refuse a BrokerChange that they do not know. They send no code for it. */
-export const UNKNOWN_CHANGE = 'this version does not support the request';
 
 export const stillStarting = (): NodeCallError => new NodeCallError('USAGE', STILL_STARTING, 'starting');
 
 export const unsupportedByVersion = (what: string, code: 'USAGE' | 'NO_ANSWER' = 'USAGE'): NodeCallError =>
   new NodeCallError(code, `${ITS_VERSION} does not support this ${what}`, 'unsupported');
 
-/** Recognizes a reason that has no code: the refusal of an earlier release, or one in `unreachableNodes` of the API. */
+/** Recognizes a reason in `unreachableNodes` of the API, which has no code. */
 export function nodeFailureIn(reason: string): NodeFailure | undefined {
   if (reason.startsWith(ITS_VERSION)) return 'unsupported';
   if (reason === STILL_STARTING) return 'starting';

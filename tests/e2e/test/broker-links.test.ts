@@ -5,7 +5,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, received } from '../src/clients.js';
-import { launcherOf } from '../src/earlier-server.js';
+import { launcherOf, PREVIOUS_RELEASE } from '../src/earlier-server.js';
 import { eventually, until } from '../src/eventually.js';
 import { Http2Proxy } from '../src/http2-proxy.js';
 import { freePort, runCommand } from '../src/server-process.js';
@@ -20,8 +20,7 @@ const SETTINGS = {
 };
 const STORE = { ...SETTINGS, roles: 'meta,journal' };
 const peers = [1];
-/** 0.8.0, which has only the direct link. */
-const launcher = launcherOf('b312c225') ?? '';
+const launcher = launcherOf(PREVIOUS_RELEASE) ?? '';
 
 afterEach(cleanUp);
 
@@ -74,7 +73,7 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
 });
 
 (launcher ? it : it.skip)(
-  'brokers whose gRPC ports are closed are upgraded from 0.8.0 under load, and `status` names the fallback',
+  'brokers whose gRPC ports are closed are upgraded under load, and `status` names the fallback',
   async () => {
     await using cluster = await ServingTogether.prepare([1, ...BROKERS]);
     const settings = new Map<number, Record<string, string>>([[1, STORE]]);
@@ -90,7 +89,7 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
     );
     await using load = await CheckedLoad.start(cluster.addresses.slice(1), 1, LIGHT);
     for (const [node, fallback] of [
-      [2, undefined],
+      [2, [3]],
       [3, [2]],
     ] as const) {
       expect(await cluster.end(node, 'SIGTERM')).toBe(0);

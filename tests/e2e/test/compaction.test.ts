@@ -1,4 +1,4 @@
-// Compaction beside a node of 0.5.0, which must also serve the compacted log after a downgrade, and on a small disk.
+// Compaction on a small disk.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,43 +7,13 @@ import { afterEach, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
-import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { until } from '../src/eventually.js';
 import { expectCommands, IMAGE_BYTES, leaveSession, publishTraffic, segmentBytes } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 import { canMount, leaveFree, mountSmall, unmount } from '../src/small-disk.js';
 
-const NODES = [1, 2, 3];
-const launcher = launcherOf('fd261c07');
-
 afterEach(cleanUp);
-
-(launcher ? it : it.skip)(
-  'starts when the last node is upgraded, and 0.5.0 delivers from the compacted log',
-  async () => {
-    await using cluster = await ServingTogether.prepare(NODES);
-    const settings = { 'mqtt.cluster.drain_delay_seconds': '0' };
-    const runOld = (node: number) => cluster.run(node, settings, { launcher: launcher ?? '' });
-    const runNew = (node: number) => cluster.run(node, { ...settings, 'journal.compaction_interval': '1s' });
-    const sizes = () => NODES.map((node) => segmentBytes(join(cluster.pathOf(node), 'journal')));
-    await Promise.all([runNew(1), runNew(2), runOld(3)]);
-    await untilReplicated(cluster.http.values());
-    const commands = await publishTraffic(cluster.urlOf(3), 6);
-    await until(() => Math.min(...sizes()) > 6 * MiB);
-
-    await cluster.end(3, 'SIGTERM');
-    await runNew(3);
-    await untilUpdated(cluster.http.get(3) ?? '', cluster.http.values());
-    await until(() => Math.max(...sizes()) < 2 * MiB);
-
-    await Promise.all(NODES.map((node) => cluster.end(node, 'SIGKILL')));
-    await Promise.all(NODES.map(runOld));
-    await expectCommands(cluster.urlOf(2), commands);
-    expect((await runCommand(['losses', 'list', '--data-path', cluster.pathOf(1)])).stdout).not.toContain('valve');
-  },
-  240_000,
-);
 
 (canMount() ? it : it.skip)(
   'a small disk is compacted early, and a full one recovers when the queue that it names is deleted',

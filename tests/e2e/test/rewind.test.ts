@@ -4,14 +4,13 @@ import { spawn } from 'node:child_process';
 import { afterEach, expect, it } from '@jest/globals';
 import type { IClientOptions } from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, resume } from '../src/clients.js';
-import { launcherOf } from '../src/earlier-server.js';
 import { Typed } from '../src/manual.js';
 import { runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 afterEach(cleanUp);
 
-const SETTINGS = { 'mqtt.topics.streams': '["orders orders/#"]' };
+const SETTINGS = { 'streams.orders.filter': 'orders/#' };
 const ORDERS = Array.from({ length: 50 }, (_, n) => `order ${n}`);
 const QOS = [1, 2] as const;
 
@@ -145,22 +144,3 @@ it('three nodes: a rewind follows the clients to another node, and survives the 
   await cluster.end(3, 'SIGKILL');
   await expectAgain(cluster.urlOf(2), [...ORDERS, 'after the move'], 'after the kill');
 }, 180_000);
-
-const earlier = launcherOf('200089a2');
-
-(earlier === undefined ? it.skip : it)(
-  'a cluster with a node of 200089a2 rewinds the clients of the other nodes, and names the old node',
-  async () => {
-    await using cluster = await ServingTogether.prepare([1, 2, 3]);
-    await Promise.all([1, 2, 3].map((id) => cluster.run(id, SETTINGS, id === 3 ? { launcher: earlier ?? '' } : {})));
-    await consumeOrders(cluster.urlOf(2));
-    await rewindBoth(cluster.pathOf(1));
-    await expectAgain(cluster.urlOf(3), ORDERS, 'after the move');
-    const refusalOf = async (node: number) =>
-      (await rewind(cluster.pathOf(node), ['billing-1', '--from', '1h'])).stderr;
-    expect(await refusalOf(1)).toContain('"billing-1" is on node 3, whose version cannot rewind a client.');
-    expect(await runCommand(['events', '--data-path', cluster.pathOf(3)])).toMatchObject({ code: 0, stderr: '' });
-    expect(await refusalOf(3)).toContain('whose version cannot rewind a client');
-  },
-  180_000,
-);

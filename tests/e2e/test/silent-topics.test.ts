@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import type { MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
-import { launcherOf } from '../src/earlier-server.js';
 import { until } from '../src/eventually.js';
 import { itWith } from '../src/it-with.js';
 import { Reader } from '../src/manual.js';
@@ -133,23 +132,6 @@ it(
     await until(() => alarms.get(`$silent/${FREEZER}`) === '');
     await until(async () => (await silentAt(cluster.pathOf(2))).silent === 0);
     expect([...everything.keys()].sort()).toEqual([DOOR, FREEZER]);
-  },
-  TIMEOUT_MS,
-);
-
-const launcher = launcherOf('200089a2');
-
-(launcher === undefined ? it.skip : it)(
-  'a node of the previous release is named as the reason why no alarm is raised',
-  async () => {
-    await using cluster = await ServingTogether.prepare([1, 2, 3]);
-    await Promise.all([cluster.run(1, WATCH), cluster.run(2, WATCH), cluster.run(3, {}, { launcher: launcher ?? '' })]);
-    // Any node may be the oldest broker.
-    const reason = /until node 3 is upgraded|The oldest broker .* not upgraded/;
-    await until(async () => reason.test(await output(cluster.pathOf(2), 'silent')), { intervalMs: 3_000 });
-    expect((await silentAt(cluster.pathOf(1))).missing).toEqual([
-      { node: 3, reason: expect.stringContaining('its version') },
-    ]);
   },
   TIMEOUT_MS,
 );

@@ -9,7 +9,7 @@ import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
-import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { eventually } from '../src/eventually.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -21,7 +21,7 @@ interface StreamsStatus {
 const NODES = [1, 2, 3];
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
 
-const launcher = launcherOf('200089a2');
+const launcher = launcherOf(PREVIOUS_RELEASE);
 
 afterEach(cleanUp);
 
@@ -30,7 +30,7 @@ afterEach(cleanUp);
   async () => {
     await using cluster = await ServingTogether.prepare(NODES);
     const file = `${cluster.pathOf(0)}.toml`;
-    const configure = (...streams: string[]) => writeFile(file, `mqtt.topics.streams = ${JSON.stringify(streams)}\n`);
+    const configure = (...lines: string[]) => writeFile(file, lines.map((line) => `streams.${line}\n`).join(''));
     const run = (node: number, program = {}) => cluster.run(node, SETTINGS, { args: ['--config', file], ...program });
     const restart = async (node: number, program = {}) => {
       expect(await cluster.end(node, 'SIGTERM')).toBe(0);
@@ -68,10 +68,10 @@ afterEach(cleanUp);
     await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
     await untilReplicated(cluster.http.values());
 
-    await configure('load load/#', 'plant plant/#');
+    await configure('load.filter = "load/#"', 'plant.filter = "plant/#"');
     await restart(1);
     reload([2]);
-    await until(1, /^ \| node 3 runs a previous version[^;]*$/);
+    await until(1, /^ \| node 3 has a different stream configuration[^;]*$/);
     await publishAtEachNode();
     await restart(3);
     for (const node of NODES) expect((await until(node, /^load,plant \| $/))[1]?.sinceMs).toBeLessThan(Date.now());
@@ -80,10 +80,10 @@ afterEach(cleanUp);
 
     // An invalid file changes nothing, and a valid one disconnects no client.
     const { reconnects } = load;
-    await configure('load load/#', 'overlapping load/1/#');
+    await configure('load.filter = "load/#"', 'overlapping.filter = "load/1/#"');
     reload([1]);
     await cluster.serverOf(1).waitFor(({ msg }) => /not reloaded: .* overlap/.test(msg));
-    await configure('plant keep=1h plant/#', 'some load/1/p1q2/#');
+    await configure('plant = { filter = "plant/#", retention = "1h" }', 'some.filter = "load/1/p1q2/#"');
     reload(NODES);
     for (const node of NODES) await until(node, /^plant,some \| $/);
     await load.allGoOn();

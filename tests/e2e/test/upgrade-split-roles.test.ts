@@ -1,6 +1,5 @@
 // A cluster with split roles is upgraded machine by machine under traffic, with an unchanged configuration, and is
-// then downgraded in the same way. With the previous release, the configuration is stored in the cluster, and remote
-// workers run.
+// then downgraded in the same way. With `join`, the configuration is stored in the cluster, and remote workers run.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,20 +28,16 @@ const TRAFFIC_MIB = 40;
 const env = { ROBUSTMQ_GRPC__SECRET: 'a-secret-of-this-test-0123456789-abcdefgh' };
 const BROKER_FILE = 'mqtt.acl.rules = ["deny all secret/#", "allow all #"]\njournal.retention = "30d"\n';
 const STORED_FILE = `${BROKER_FILE}journal.compaction_interval = "2s"\nquotas.all.max_connections = 100\n`;
-const RELEASES = [
-  { version: '0.6.0', ids: 'explicit ids', isStored: false, launcher: launcherOf('38cb1336') ?? '' },
-  { version: '0.7.0', ids: 'join', isStored: false, launcher: launcherOf('323a410b') ?? '' },
-  { version: 'the previous release', ids: 'join', isStored: true, launcher: launcherOf(PREVIOUS_RELEASE) ?? '' },
-];
+const launcher = launcherOf(PREVIOUS_RELEASE) ?? '';
 
 afterEach(cleanUp);
 
 const hasAllJobs = (payloads: readonly string[]) => JOBS.every((job) => payloads.includes(job));
 const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes.includes(node))?.[0] ?? '';
 
-(RELEASES.every(({ launcher }) => launcher) ? it : it.skip).each(RELEASES)(
-  'rules, compacted segments, waiting retries and dead letters survive an upgrade from $version with $ids, and a downgrade',
-  async ({ version: release, ids, isStored, launcher }) => {
+(launcher ? it : it.skip).each(['explicit ids', 'join'])(
+  'rules, compacted segments, waiting retries and dead letters survive an upgrade with %s, and a downgrade',
+  async (ids) => {
     await using cluster = await ServingTogether.prepare(MACHINES.flat());
     const [first, second] = [cluster.urlOf(7), cluster.urlOf(8)];
     const file = join(cluster.directory, 'broker.toml');
@@ -59,7 +54,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
         {
           ...version,
           ...(isJoined ? { peers: 'join', env } : { peers: ROLES.meta }),
-          args: roleOf(node) === 'broker' && !isStored ? ['--config', file] : [],
+          args: roleOf(node) === 'broker' && !isJoined ? ['--config', file] : [],
         },
       );
     const journals = () => ROLES.journal.map((node) => cluster.http.get(node) ?? '');
@@ -116,8 +111,8 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
     for (const nodes of Object.values(ROLES)) await Promise.all(nodes.map((node) => start(node, { launcher })));
     await untilReplicated(journals());
     let revision = STORED_FILE + KEYED_QUEUE;
-    if (isStored) await store(revision);
-    const jobs = isStored ? await startKeyedJobs([first, second]) : undefined;
+    if (isJoined) await store(revision);
+    const jobs = isJoined ? await startKeyedJobs([first, second]) : undefined;
     const brokers = ROLES.broker.map((node) => cluster.mqtt.get(node) ?? '');
     await using load = await CheckedLoad.start(brokers, 1, LIGHT);
     for (const [step, version] of Object.entries({ upgrade: {}, downgrade: { launcher } })) {
@@ -127,10 +122,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
           for (const node of nodes) expect(await cluster.end(node, 'SIGTERM')).toBe(0);
         };
         await (jobs ? jobs.during(stop) : stop());
-        // The other roles of 0.7.0 exit if they reach a metadata node of 0.7.0 before it has opened its services.
-        const late = release === '0.7.0' && step === 'downgrade' ? [...ROLES.journal, ...ROLES.broker] : [];
-        for (const isLate of [false, true])
-          await Promise.all(nodes.filter((node) => late.includes(node) === isLate).map((node) => start(node, version)));
+        await Promise.all(nodes.map((node) => start(node, version)));
         for (const node of nodes) await untilUpdated(cluster.http.get(node) ?? '', journals());
         await load.allGoOn();
         await jobs?.untilProgress();
@@ -138,13 +130,10 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
       await expectBacklog();
       for (const url of [first, second])
         await expect(publish(url, 'secret/1', ['denied'])).rejects.toThrow('Not authorized');
-      if (isStored) {
+      if (isJoined) {
         expect(await run('config', 'export')).toBe(revision);
         revision += `quotas.${step}.max_connections = 200\n`;
         await store(revision);
-      } else if (step === 'upgrade' && isJoined) {
-        await store(STORED_FILE); // leaves revisions in the metadata
-        await run('config', 'release', '--yes'); // a downgrade to 0.7.0 needs this
       }
     }
     if (jobs) expect(await jobs.end()).toEqual([]);

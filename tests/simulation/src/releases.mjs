@@ -30,7 +30,6 @@ export async function builtReleases(folder, { rebuilds }) {
     release: { version, isEarlier: false, bundle, metaOnly },
     previous: previous && { ...previous, version: recorded.version },
     client: await bundleClient(folder),
-    beforeStoredSettings: earlier('323a410b'),
   };
 }
 
@@ -51,5 +50,5 @@ function earlier(commit) {
   if (built.status !== 0) throw new Error(`the server of ${commit} was not built`);
   const bundle = join(String(built.stdout).trim(), '../../robust-server.mjs');
   const [version] = /\d+\.\d+\.\d+/.exec(execFileSync(process.execPath, [bundle, '--version'], { encoding: 'utf8' }));
-  return { version, isEarlier: true, lacksJoin: !readFileSync(bundle).includes('join.json'), bundle };
+  return { version, isEarlier: true, bundle };
 }

@@ -3,7 +3,6 @@ export interface Release {
   readonly version: string;
   /** False for the sources. */
   readonly isEarlier: boolean;
-  readonly lacksJoin?: boolean;
   /** The path of its robust-server.mjs. */
   readonly bundle: string;
   /** The path of meta-only as one file. Default: robust-server runs in its place. */
@@ -14,8 +13,6 @@ export interface ClusterJob {
   readonly release: Release;
   /** Runs beside it in some seeds. */
   readonly previous?: Release;
-  /** 0.7.0, the last release without a stored configuration. */
-  readonly beforeStoredSettings?: Release;
   /** The path of a program that passes the client's connect() to its global `onLoaded`. */
   readonly client?: string;
   /** The faults to choose from. Default: those that are switched on. */

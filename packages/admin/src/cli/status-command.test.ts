@@ -135,10 +135,6 @@ it('shows since when each stream is active, and why a change is pending', () => 
   expect(shown({ active: [{ ...logs, name: 'refused', topicFilter: '$refused/#' }], previousVersion: [] })).toEqual([
     '  Streams    the dead-letter stream "refused" ($refused/#) is active',
   ]);
-  expect(shown({ active: [logs], previousVersion: [2] })).toEqual([
-    '  Streams    logs (logs/#) is active',
-    '             previous version on node 2: it must be configured with the same streams',
-  ]);
 });
 
 it('shows the fault tolerance with its remedy, and the zones that the cluster depends on', () => {

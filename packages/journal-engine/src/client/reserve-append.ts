@@ -7,8 +7,8 @@ import { rejectIfMoved } from './reject-if-shard-moved.js';
 const WAIT_MS_MAX = 30_000;
 
 /**
- * Reserves the writer for a large append. Any failure counts as a grant: the node may run an earlier release, and the
- * append itself handles an outage.
+ * Reserves the writer for a large append. Any failure counts as a grant, because the append itself
+ * handles an outage.
  */
 export function reserveAppend(
   writer: Promise<NodeConnection>,

@@ -1,7 +1,7 @@
 // Computes the work that remains until all replicas are in place. It runs the controller's own plan on the metadata, so
 // the same function gives the preview of a change and its progress. Pure.
 
-import { isRelaxed, isReplicated, type SegmentRecord, type ShardRecord } from '../model/meta-records.js';
+import { isReplicated, type SegmentRecord, type ShardRecord } from '../model/meta-records.js';
 import { isRebalancing, seedOf, shouldRelocate } from '../model/open-segment-placement.js';
 import { countReliable, isUsable, onePerNode, placeSegment } from '../model/replica-placement.js';
 import { bytesByNode, type ClusterState, planReplicaChanges, targetCount } from './replica-plan.js';
@@ -29,18 +29,10 @@ export interface ReassignmentProgress {
   readonly plannedBytesByNode: ReadonlyMap<number, number>;
 }
 
-/** The unreplicated relaxed shards of `nodesKeepingRelaxed` count as staying unreplicated, as they do up to 0.13.0. */
-export function reassignmentProgress(
-  state: ClusterState,
-  nodesKeepingRelaxed: readonly number[] = [],
-): ReassignmentProgress {
+export function reassignmentProgress(state: ClusterState): ReassignmentProgress {
   const { nodes, policy } = state;
   const serving = onePerNode(nodes).filter(({ mode }) => mode === 'serves');
-  const isKept = (record: ShardRecord): boolean =>
-    nodesKeepingRelaxed.some((node) => node === relaxedShardNode(record, state));
-  const shards = state.shards.map((shard) =>
-    isKept(shard.record) ? shard : { ...shard, record: withTargetFactor(shard.record, state) },
-  );
+  const shards = state.shards.map((shard) => ({ ...shard, record: withTargetFactor(shard.record, state) }));
   const { segments, ...work } = applyPlan({ ...state, shards });
   const writerMoves = isRebalancing(policy, nodes) ? planBalance(state, nodes, { toAnyNode: true }) : [];
   const toUpdate = new Set(writerMoves.map(({ record }) => record.uid));
@@ -66,11 +58,6 @@ export function reassignmentProgress(
     bytesByNode: bytesByNode(state),
     plannedBytesByNode: bytesByNode({ segments }),
   };
-}
-
-/** Returns the node that has the shard, if the shard is relaxed and unreplicated. @internal */
-export function relaxedShardNode(record: ShardRecord, { segments }: ClusterState): number | undefined {
-  return isRelaxed(record) ? segments.get(record.uid)?.at(-1)?.replicas[0]?.node : undefined;
 }
 
 function withTargetFactor(record: ShardRecord, { policy: { replicationFactor } }: ClusterState): ShardRecord {

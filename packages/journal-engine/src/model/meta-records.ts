@@ -168,7 +168,7 @@ export interface LiveRecord extends LiveDisk {
   readonly disks?: readonly LiveDisk[];
   /** Repeats JournalNodeRecord.zone, which an older version drops when it rewrites that record. */
   readonly zone?: string;
-  /** The live nodes that this one cannot reach. Older versions ignore it. */
+  /** The live nodes that this one cannot reach. */
   readonly unreachable?: readonly number[];
 }
 

@@ -131,7 +131,7 @@ export type ReplicaRequest =
    * durable.
    */
   | { readonly kind: 'fetch'; readonly shardUid: number; readonly record: SegmentRecord; readonly source: Replica }
-  /** Asks the segment's writer to roll it, because the sender's replica is incomplete. Older versions reject it. */
+  /** Asks the segment's writer to roll it, because the sender's replica is incomplete. */
   | ({ readonly kind: 'roll' } & SegmentKey)
   /** Reads a closed segment completely and verifies it against the record. */
   | { readonly kind: 'verify'; readonly shardUid: number; readonly record: SegmentRecord };

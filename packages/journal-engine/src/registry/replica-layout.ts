@@ -1,7 +1,7 @@
 // Reads which disks hold the segments of all shards.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { isRelaxed, isReplicated, type Replica } from '../model/meta-records.js';
+import { isReplicated, type Replica } from '../model/meta-records.js';
 import type { JournalDisks } from '../model/replica-count.js';
 import { readIncomplete } from './disk-progress-store.js';
 import { JournalMetadataStore } from './journal-metadata-store.js';
@@ -19,8 +19,6 @@ export interface ReplicaSet {
   readonly votes?: 'all' | undefined;
   /** Whether the replicas can move to other nodes. Those of an unreplicated shard cannot. */
   readonly isMovable: boolean;
-  /** Set for unreplicated shards with relaxed durability. Up to 0.13.0, their node does not replicate them. */
-  readonly isRelaxed: boolean;
   readonly shards: ReadonlySet<string>;
   readonly segments: number;
 }
@@ -48,8 +46,8 @@ export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout
       const state = stored === 'closed' ? 'closed' : 'open';
       const replicas = withoutIncomplete(listed, (disk) => isIncomplete(disk, record.uid, epoch));
       const names = replicas.map(({ node, incarnation }) => `${node}/${incarnation}`).sort();
-      const key = [replicationFactor, state, votes, isMovable, isRelaxed(record), ...names].join();
-      const rules = { replicationFactor, state, votes, isMovable, isRelaxed: isRelaxed(record) } as const;
+      const key = [replicationFactor, state, votes, isMovable, ...names].join();
+      const rules = { replicationFactor, state, votes, isMovable } as const;
       const set = sets.get(key) ?? { ...rules, replicas, shards: new Set<string>(), segments: 0 };
       set.shards.add(record.name);
       set.segments++;

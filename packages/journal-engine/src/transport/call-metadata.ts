@@ -60,7 +60,7 @@ export function withDisk(
   return metadata;
 }
 
-/** Returns the calling journal node. Earlier versions do not send it. */
+/** Returns the calling journal node, if the caller is one. */
 export function senderOf(metadata: Metadata): number | undefined {
   const from = metadata.get(KEYS.from)[0]?.toString();
   return from === undefined ? undefined : Number(from);
@@ -79,8 +79,8 @@ export function claimOf(metadata: Metadata): Claim | undefined {
 }
 
 /**
- * Returns the capabilities that a node announces when an Append stream opens. A node cannot parse the fields that it
- * does not announce.
+ * Returns the capabilities that a node announces when an Append stream opens. Release 0.14.0 uses a field only if it is
+ * announced.
  */
 export function appendCapabilities(): Metadata {
   const metadata = pushCapabilities();
@@ -106,26 +106,6 @@ export function withProgress(metadata: Metadata): Metadata {
 
 export function takesProgress(metadata: Metadata): boolean {
   return metadata.get(KEYS.takesProgress).length > 0;
-}
-
-export function takesSlices(capabilities: Metadata): boolean {
-  return capabilities.get(KEYS.takesSlices).length > 0;
-}
-
-export function takesIfEnd(capabilities: Metadata): boolean {
-  return capabilities.get(KEYS.takesIfEnd).length > 0;
-}
-
-export function takesFeedHints(capabilities: Metadata): boolean {
-  return capabilities.get(KEYS.takesFeedHints).length > 0;
-}
-
-export function takesDelay(capabilities: Metadata): boolean {
-  return capabilities.get(KEYS.takesDelay).length > 0;
-}
-
-export function takesPriority(capabilities: Metadata): boolean {
-  return capabilities.get(KEYS.takesPriority).length > 0;
 }
 
 /** Returns the reason to reject a call, if any. The server has already checked the cluster secret. */

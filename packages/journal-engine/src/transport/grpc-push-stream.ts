@@ -12,7 +12,6 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { JournalError } from '../model/errors.js';
 import type { PushFrame, PushReceiver, PushStream } from '../model/replica-transport.js';
-import { takesSlices } from './call-metadata.js';
 import type { DuplexCall } from './journal-channel.js';
 import { MessageSizer, UNSLICED_BYTES_MIN } from './message-sizer.js';
 import { decodeAnswers, encodePush, isProgress, pushFrameBytes, pushParts } from './push-frame.js';
@@ -52,7 +51,6 @@ export class GrpcPushStream implements PushStream {
   #waiting: PushMessage[] = [];
   #bufferedBytes = 0;
   #isWritingLarge = false;
-  #supportsSlices = false;
   readonly #sizer: MessageSizer;
   /** When the message that is leaving was accepted. Among small messages, it is the last one that has left. */
   #leavingSinceMs = 0;
@@ -107,9 +105,6 @@ export class GrpcPushStream implements PushStream {
     }
     assert(this.#phase.kind === 'opening', 'a stream has one call');
     this.#phase = { kind: 'greeting', open };
-    open.call.on('metadata', (capabilities) => {
-      this.#supportsSlices = takesSlices(capabilities);
-    });
     open.call.on('data', (frame: Buffer) => this.#onData(frame));
     open.call.on('error', (failure: ServiceError) => this.#end(failure));
     open.call.on('end', () => this.#end(new JournalError('UNAVAILABLE', 'the peer ended the stream')));
@@ -150,7 +145,7 @@ export class GrpcPushStream implements PushStream {
       this.#isWritingLarge = false;
       this.#writeWaiting();
     };
-    if (this.#supportsSlices && this.#sizer.needsSlices(bytes))
+    if (this.#sizer.needsSlices(bytes))
       writeSliced(this.#writeMessage, pushParts(frames), onWritten, this.#sizer.sliceBytes);
     else this.#writeMessage(encodePush(frames, bytes), onWritten);
   }

@@ -41,7 +41,7 @@ export interface GroupAccess {
    * tokens, certificates and plug-ins can grant permissions that only its connection knows.
    */
   readonly allowed: readonly string[];
-  /** The client as a reader of each of those streams. Absent for an operator, and from nodes of earlier releases. */
+  /** The client as a reader of each of those streams. Absent for an operator. */
   readonly readers?: readonly GroupReader[] | undefined;
   /** A hash of the client's id and address. Absent in the same cases. */
   readonly client?: number | undefined;

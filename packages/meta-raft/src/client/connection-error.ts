@@ -6,7 +6,7 @@ import { CodedError } from '@robustmq/stdx/coded-error';
 export const NEVER_SENT = 'No connection established';
 export const NEVER_PICKED = /waiting for (LB pick|name resolution)/i;
 
-/** Begins the reason for such a call. The commands of earlier releases match these words. */
+/** Begins the reason for such a call. Commands match these words in the responses of the API. */
 export const NO_CONNECTION = 'no connection';
 
 interface ConnectionError {

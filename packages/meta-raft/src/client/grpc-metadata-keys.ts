@@ -7,5 +7,5 @@ export const GROUP_KEY = 'robustmq-group';
 export const REQUIRE_LEADER_KEY = 'hasleader';
 /** The MemberAdd metadata key for the new node's configured id. Stock clients do not send it. */
 export const NODE_ID_KEY = 'robustmq-node';
-/** The id of the only cluster that may serve the call. Versions up to 0.7.0 ignore it. */
+/** The id of the only cluster that may serve the call. */
 export const CLUSTER_ID_KEY = 'robustmq-cluster-id';

@@ -18,7 +18,7 @@ export class ProposalStreamPool {
   readonly #clock: Clock;
   readonly #group: GroupName;
   readonly #open = new Map<Endpoint, ProposalStream>();
-  /** The endpoints without the proposal service, such as a real etcd or an older node. */
+  /** The endpoints without the proposal service, such as a real etcd. */
   readonly #without = new Set<Endpoint>();
 
   constructor({ endpoints, clock, group }: ProposalStreamsInit) {

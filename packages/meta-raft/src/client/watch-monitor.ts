@@ -1,5 +1,5 @@
 // Moves watches away from a member that has fallen behind. Its streams stay open and silent, just as if nothing changed.
-// But it cannot complete a linearizable read, and that test also works with etcd and with members of earlier releases.
+// But it cannot complete a linearizable read, and that test also works with etcd.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';

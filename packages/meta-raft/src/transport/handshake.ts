@@ -37,7 +37,7 @@ export interface PeerIdentity {
 export interface Caller {
   readonly from: NodeId;
   readonly incarnation: Incarnation;
-  /** The caller's host:port. Older versions do not send it. */
+  /** The caller's host:port, if it knows it. */
   readonly address: string | undefined;
 }
 

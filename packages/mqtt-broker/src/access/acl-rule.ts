@@ -13,7 +13,7 @@
 //
 // A mistyped rule would allow or deny the wrong topics, so a new rule that looks like a mistake is rejected. If such a
 // rule is already configured or stored, it stays in effect with a warning. Except for claims, every rule accepted here
-// has the same meaning in earlier versions, which read the same metadata during a rolling upgrade.
+// has the same meaning in the previous release, which reads the same metadata during a rolling upgrade.
 
 import { assert } from '@robustmq/stdx/assert';
 import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';

@@ -51,8 +51,6 @@ export interface HandshakeResult {
   readonly frames: FramedTransport;
   /** How many numbered frames from this broker the peer has applied. */
   readonly inForce: number;
-  /** Whether the peer accepts large payloads before their messages. */
-  readonly acceptsPayloadsAhead: boolean;
   /** Frames that arrived immediately after the handshake. */
   readonly early: readonly BrokerFrame[];
 }
@@ -62,13 +60,13 @@ interface HandshakeMessage {
   readonly node?: unknown;
   readonly epoch?: unknown;
   readonly to?: unknown;
-  /** Not sent by earlier versions. */
+  /** Only in the initiator's first message. */
   readonly toNode?: unknown;
   readonly protocol?: unknown;
   readonly nonce?: unknown;
   readonly proof?: unknown;
   readonly inForce?: unknown;
-  /** Not sent by earlier versions. */
+  /** Release 0.14.0 sends large payloads ahead of their messages only if this is `ahead`. */
   readonly payloads?: unknown;
   readonly refusal?: unknown;
   readonly again?: unknown;
@@ -86,7 +84,7 @@ export async function initiateHandshake(
     handshake.trust();
     const proof = proofOf('dial', { nonces, epochs, secret: deps.secret });
     handshake.send({ proof, inForce: peer.inForce, payloads: 'ahead' });
-    return { peer: found, ...agreed(await handshake.receive()) };
+    return { peer: found, inForce: countOf((await handshake.receive()).inForce) };
   });
 }
 
@@ -133,7 +131,7 @@ export async function acceptHandshake(
         `node ${peer.node} with epoch ${peer.epoch} is not on the broker list of this node`,
       );
     handshake.send({ inForce, payloads: 'ahead' });
-    return { peer, ...agreed(last) };
+    return { peer, inForce: countOf(last.inForce) };
   });
 }
 
@@ -213,11 +211,6 @@ class BrokerHandshake {
     this.#ended ??= error;
     this.#next?.();
   }
-}
-
-/** Parses the peer's last handshake message. */
-function agreed({ inForce, payloads }: HandshakeMessage): Pick<HandshakeResult, 'inForce' | 'acceptsPayloadsAhead'> {
-  return { inForce: countOf(inForce), acceptsPayloadsAhead: payloads === 'ahead' };
 }
 
 function checkPeer(

@@ -16,12 +16,12 @@ import { SILENCE_MS } from './peer-connection-pool.js';
 import { FILTER_KINDS, type FilterKind } from './peer-routing-table.js';
 
 /**
- * `known` marks the end of the initial filter snapshot sent to a new peer. Earlier releases send no version. `patterns`
- * replaces the sender's feed patterns.
+ * `known` marks the end of the initial filter snapshot sent to a new peer. `patterns` replaces
+ * the sender's feed patterns.
  */
 export type FilterChange =
   | { readonly change: 'add' | 'remove'; readonly kind: FilterKind; readonly filter: string }
-  | { readonly change: 'known'; readonly version?: number | undefined }
+  | { readonly change: 'known'; readonly version: number }
   | { readonly change: 'patterns'; readonly patterns: readonly string[] };
 
 export interface MigrationKnowledge {
@@ -201,7 +201,7 @@ const KINDS: readonly (FilterKind | undefined)[] = [undefined, ...FILTER_KINDS];
  */
 export function encodeFilterChange(news: FilterChange): Buffer {
   const change = CHANGES.indexOf(news.change);
-  if (news.change === 'known') return Buffer.from([change, 0, ...Buffer.from(`${news.version ?? ''}`)]);
+  if (news.change === 'known') return Buffer.from([change, 0, ...Buffer.from(`${news.version}`)]);
   if (news.change === 'patterns') return Buffer.concat([Buffer.of(change, 0), Buffer.from(news.patterns.join('\0'))]);
   return Buffer.concat([Buffer.from([change, KINDS.indexOf(news.kind)]), Buffer.from(news.filter)]);
 }
@@ -210,8 +210,7 @@ export function encodeFilterChange(news: FilterChange): Buffer {
 export function decodeFilterChange(content: Buffer): FilterChange {
   const change = CHANGES[content[0] ?? 0];
   const kind = KINDS[content[1] ?? 0];
-  if (change === 'known')
-    return { change, version: content.length > 2 ? Number(content.toString('latin1', 2)) : undefined };
+  if (change === 'known') return { change, version: Number(content.toString('latin1', 2)) };
   if (change === 'patterns')
     return { change, patterns: content.length > 2 ? content.toString('utf8', 2).split('\0') : [] };
   if (change === undefined || kind === undefined)

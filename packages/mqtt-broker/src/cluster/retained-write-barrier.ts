@@ -10,7 +10,7 @@ import type { PeerConnection } from './peer-connection.js';
 /** Whether all peers have responded, or some were unreachable. */
 export type BarrierOutcome = 'all' | 'some';
 
-/** The end of the peers' writes. `all` if a peer of release 0.6 has not named it. */
+/** The end of the peers' writes, if it is known. */
 export type BarrierResult = number | BarrierOutcome;
 
 export interface RetainedWrites {
@@ -29,8 +29,7 @@ export class RetainedWriteBarrier {
     const outcomes = await Promise.all(
       peers.map((peer) => (peer.isHeard ? this.#requestOne(peer) : ('some' as const))),
     );
-    if (outcomes.every((end) => typeof end === 'number')) return Math.max(0, ...outcomes);
-    return outcomes.includes('some') ? 'some' : 'all';
+    return outcomes.every((end) => typeof end === 'number') ? Math.max(0, ...outcomes) : 'some';
   }
 
   #requestOne(peer: PeerConnection): Promise<BarrierResult> {
@@ -61,7 +60,7 @@ export class RetainedWriteBarrier {
   onResponse(content: Buffer, from: PeerConnection): void {
     const waiting = this.#pending.get(from);
     const number = content.readUInt32BE(0);
-    waiting?.get(number)?.(content.length > 4 ? content.readDoubleBE(4) : 'all');
+    waiting?.get(number)?.(content.readDoubleBE(4));
     waiting?.delete(number);
   }
 

@@ -28,7 +28,6 @@ export interface TransferredSession {
   readonly unread: readonly UnreadRange[];
   /** An offset per message shard below which QoS 1 messages may already have been sent. */
   readonly sentBelow: readonly number[];
-  /** Release 0.8 omits and ignores it, and reads its messages from `unread`. */
   readonly saved?: SavedInflight | undefined;
   /** QoS 2 handshakes in progress. */
   readonly handshakes: readonly QoS2SnapshotEntry[];
@@ -88,10 +87,6 @@ export function unpackSession(clientId: string, packed: Readonly<Record<string, 
       at: { shard, offset, publishedAtMs },
     })),
     received: numbers(packed['received'], 'received'),
-    // Earlier versions omit this field.
-    contents:
-      packed['contents'] === undefined
-        ? []
-        : rows('contents').map(([packetId = 0, content = 0]) => [packetId, content]),
+    contents: rows('contents').map(([packetId = 0, content = 0]) => [packetId, content]),
   };
 }

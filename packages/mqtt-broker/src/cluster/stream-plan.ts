@@ -106,7 +106,7 @@ export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageSh
   return withEnds(stored.rules === rules ? plan : { ...plan, rules, periods: withPeriodEnded(stored) }, shards);
 }
 
-/** The report of each listed broker. It is undefined for an earlier version. */
+/** The report of each listed broker. */
 export type Reports = readonly (StreamReport | undefined)[];
 
 /** Returns the next step, or undefined if none is due. `wanted` is the configuration of the calling broker. */

@@ -8,20 +8,18 @@ export interface StreamsStatus {
   readonly active: StreamSet['streams'];
   /** Absent if all nodes have the active streams. `changes`, such as `add logs`, is empty if only peers differ. */
   readonly pending?: { readonly changes: readonly string[]; readonly reason: string };
-  /** The nodes whose version cannot change streams at runtime. They route by their own configuration. */
+  /** @internal Always empty. The `status` command of 0.14.0 fails without it. */
   readonly previousVersion: readonly number[];
 }
 
 /** `obstacle` is why this broker has not completed the current step. */
 export function statusOf(plan: StreamPlan, wanted: StreamSet, peers: ListedBroker[], obstacle?: string): StreamsStatus {
   const digest = digestOf(wanted);
-  const previousVersion = peers.flatMap(({ node, streams }) => (streams ? [] : node));
-  const status = { active: plan.active.streams, previousVersion };
+  const status = { active: plan.active.streams, previousVersion: [] };
   const changes = changesBetween(plan.active, plan.change?.to ?? wanted);
-  if (changes.length === 0 && peers.every(({ streams }) => !streams || streams.wanted === digest)) return status;
+  if (changes.length === 0 && peers.every(({ streams }) => streams?.wanted === digest)) return status;
   const reasons = peers.flatMap(({ node, streams }) => {
-    if (!streams) return `node ${node} runs a previous version, which cannot change streams: upgrade first`;
-    if (streams.wanted !== digest) return `node ${node} has a different stream configuration`;
+    if (streams?.wanted !== digest) return `node ${node} has a different stream configuration`;
     return plan.change && streams.step < plan.step ? `node ${node} has not completed the current step` : [];
   });
   const reason = reasons.concat(obstacle ?? []).join('; ') || 'the change is in progress';

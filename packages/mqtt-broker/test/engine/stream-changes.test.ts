@@ -366,19 +366,6 @@ describe('in a cluster', () => {
     expect([statusOf(c).pending, await cluster.listShards('mqtt/default/streams/')]).toEqual([undefined, []]);
   });
 
-  it('a change waits for a node of the previous version', async () => {
-    const [a, , c] = await start(3);
-    const report = c.cluster.reportStreams.bind(c.cluster);
-    c.cluster.reportStreams = () => report(undefined as never); // as the previous version writes its entry
-    await reload([], [c]);
-    await reload(LOGS, lives.slice(0, 2));
-    expect(statusOf(a)).toMatchObject({
-      active: [],
-      previousVersion: [3],
-      pending: { reason: expect.stringContaining('node 3 runs a previous version') },
-    });
-  });
-
   it('a node that returns with the old configuration uses the active streams', async () => {
     const [a, b, c] = await start(3, { streams: ['x keep=1h x/#'] });
     cluster.kill(c);

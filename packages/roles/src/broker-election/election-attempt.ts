@@ -26,7 +26,7 @@ import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } f
  * because standbys probe it first.
  */
 export const CLAIM_TTL_MS = 2_000;
-/** Brokers of earlier releases renew a shared claim only once a second. */
+/** The TTL of a shared claim. */
 const SHARED_TTL_MS = 4_000;
 /**
  * The renewal interval of a shared claim. It allows only one retry within the TTL, which is enough, because every

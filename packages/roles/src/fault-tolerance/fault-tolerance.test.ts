@@ -24,15 +24,13 @@ type Shape = Partial<
     | 'full'
     | 'zones'
     | 'lowOnMemory'
-    | 'metaFull'
-    | 'outdated',
+    | 'metaFull',
     string
   >
 > & {
   factor?: number;
   targetFactor?: number;
   segments?: number;
-  isRelaxed?: boolean;
   cuts?: string[];
   leader?: number;
 };
@@ -42,7 +40,6 @@ function cluster(shape: Shape): ClusterTopology {
   const stored = storedTopology(shape);
   const stateOf = (id: string): NodeState => ({
     phase: 'running',
-    replicatesRelaxedShards: !shape.outdated?.includes(id) || undefined,
     acceptsClients: !shape.lowOnMemory?.includes(id),
     memoryPressure: shape.lowOnMemory?.includes(id) ? 'critical' : 'normal',
     disks: [{ role: 'meta', directory: '/', status: shape.metaFull?.includes(id) ? 'readOnly' : 'writable' }],
@@ -56,11 +53,11 @@ function cluster(shape: Shape): ClusterTopology {
 
 function storedTopology(shape: Shape): ClusterTopology {
   const { voters = '123', learners = '', journal = voters, brokers = journal, open = journal, closed = open } = shape;
-  const { factor = open.length, isRelaxed = false, segments = 1 } = shape;
+  const { factor = open.length, segments = 1 } = shape;
   const ids = (digits = '') => [...new Set(digits)].map(Number);
   const isOnline = (id: number) => !ids(shape.down).includes(id);
   const diskOf = (node: number) => ({ node, incarnation: `${node}` });
-  const rules = { replicationFactor: factor, isMovable: factor > 1, isRelaxed, shards: new Set(['s']), segments };
+  const rules = { replicationFactor: factor, isMovable: factor > 1, shards: new Set(['s']), segments };
   return {
     nodes: ids(voters + learners + journal + brokers).map((id) => ({
       id,
@@ -117,11 +114,7 @@ it.each<[Shape, RegExp]>([
   [{ closed: '1' }, /no node failure, limited by message replicas/],
   [{ brokers: '4' }, /no node failure, limited by brokers.*Add a broker/],
   [{ open: '3', down: '3' }, /outage: the messages of 1 shard are unavailable/],
-  [{ open: '3', isRelaxed: true }, /no node failure, limited by message replicas\. Messages .*factor 3$/],
-  [
-    { open: '3', isRelaxed: true, outdated: '123' },
-    /no node failure.*replicas\. Persistent .* Upgrade node 3, [^.]*\.$/,
-  ],
+  [{ open: '3' }, /no node failure, limited by message replicas\. Messages .*factor 3$/],
   [{ voters: '', brokers: '123' }, /2 node failures, limited by brokers/],
   [{ zones: 'ab' }, /Set the zone of node 3/],
 ])('the fault tolerance of %j is %s', (shape, expected) => {
@@ -162,10 +155,8 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['decommission', { voters: '1234', lowOnMemory: '1234' }, /^nodes: .*no broker/],
   ['stop', { closed: '1' }, /^time: .*unavailable/],
   ['stop', { closed: '12' }, /^time: .*being copied/],
-  ['stop', { open: '1', isRelaxed: true }, /^reconfiguration: .*set-replication-factor 3/],
-  ['stop', { open: '1', isRelaxed: true, outdated: '1' }, /^safe/],
-  ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*set-replication-factor 3/],
-  ['removal', { open: '1', isRelaxed: true, outdated: '1' }, /^reconfiguration: .*store = "relaxed".*upgrade it/],
+  ['stop', { open: '1' }, /^reconfiguration: .*set-replication-factor 3/],
+  ['removal', { open: '1' }, /^reconfiguration: .*set-replication-factor 3/],
   ['stop', { targetFactor: 3 }, /^safe/],
   ['stop', { targetFactor: 1 }, /^time: .*lowered to 1/],
   ['removal', { targetFactor: 1, open: '2', closed: '123' }, /^time: .*lowered to 1/],
@@ -201,11 +192,11 @@ describe('the monitor', () => {
     return { clock, source, monitor };
   }
 
-  it.each([true, false])('fails no health check while the node of a relaxed shard is down: %s', async (isRelaxed) => {
+  it('names the messages whose only replica is down', async () => {
     const { source, monitor } = monitored();
-    source.read = async () => storedTopology({ open: '3', down: '3', isRelaxed });
+    source.read = async () => storedTopology({ open: '3', down: '3' });
     expect((await monitor.report())?.message).toContain('outage');
-    expect(monitor.unavailableMessages === undefined).toBe(isRelaxed);
+    expect(monitor.unavailableMessages).toContain('1 shard');
   });
 
   it('marks an earlier result as stale, and promises nothing without a leader', async () => {

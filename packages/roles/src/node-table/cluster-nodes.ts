@@ -83,7 +83,7 @@ export class ClusterNodes {
       if (grpc === undefined) throw new RuntimeError('NO_ANSWER', UNKNOWN_ADDRESS);
       return grpc;
     };
-    // Two queries have their own RPC, because nodes of earlier versions do not know them by name.
+    // Two queries have their own RPC.
     if (query === 'broker') return own ? own.broker() : calls.broker(address(), nodeId);
     if (query === 'connections') {
       const { matching } = input as { readonly matching: string }; // the input of this query

@@ -23,7 +23,6 @@ export interface OrphanReport {
 export interface NodeBridges {
   readonly node: number;
   readonly bridges: readonly BridgeReport[];
-  /** Absent in responses from earlier versions. */
   readonly orphaned?: readonly OrphanReport[] | undefined;
   readonly problems?: readonly BridgeProblem[] | undefined;
 }
@@ -70,8 +69,8 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
 }
 
 /**
- * Merges the reports, sorted by name. A running bridge is never reported as orphaned. It could look orphaned, because
- * nodes of earlier versions do not store their bridge names.
+ * Merges the reports, sorted by name. A running bridge is never reported as orphaned. It could look orphaned to a node
+ * that has not read its name yet.
  */
 export function clusterOrphans(responses: readonly NodeBridges[]): (OrphanReport & { node: number; say: string })[] {
   const running = responses.flatMap(({ bridges }) => bridges.map(({ name }) => name));

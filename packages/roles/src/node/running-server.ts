@@ -47,7 +47,7 @@ export const CLUSTER_RESPONSE_MS_MAX = 15_000;
 /** The NO_ANSWER errors which mean that the server is running, but requires a login for its status. */
 const loginErrors = new WeakSet<RuntimeError>();
 
-/** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
+/** The merged responses of /status and /health/ready. */
 export interface ServerStatus {
   readonly app: string;
   readonly version: string;
@@ -85,7 +85,7 @@ export interface ServerStatus {
   readonly messages?: string;
   /** A sentence that describes who may connect. */
   readonly clients?: string;
-  /** Absent without a running broker, and in responses from earlier versions. */
+  /** Absent without a running broker. */
   readonly streams?: StreamsStatus;
   readonly messageShards?: MessageShardsStatus;
   /**
@@ -97,7 +97,7 @@ export interface ServerStatus {
   readonly backup?: BackupReport;
   /**
    * The largest and the oldest queues. They contain client ids, so this is absent if /status needs no login while
-   * /clients does. Also absent in responses from earlier versions.
+   * /clients does.
    */
   readonly backlogs?: BacklogReport;
   /** Whether the HTTP server has a dashboard. */

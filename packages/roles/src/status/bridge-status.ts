@@ -16,7 +16,6 @@ export interface BridgeReport {
   readonly acknowledgedMs?: number | undefined;
   /** The number of messages that the target has rejected. */
   readonly refused: number;
-  /** This field and the following ones are missing in the reports of earlier releases. */
   readonly waitingQos0Messages?: number | undefined;
   readonly droppedQos0MessagesSinceStart?: number | undefined;
   readonly heldMessages?: number | undefined;

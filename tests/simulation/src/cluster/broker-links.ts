@@ -11,18 +11,15 @@ export async function linksOf(node: ClusterNode): Promise<Map<number | undefined
   return new Map(Array.from(lines, ([, peer, value]) => [Number(peer), value === '1' ? 'gRPC' : 'direct']));
 }
 
-/** Without a fault, a pair uses gRPC unless one of its brokers lacks it or selects the direct link. */
+/** Without a fault, a pair uses gRPC unless one of its brokers selects the direct link. */
 export async function expectConfiguredLinks(cluster: Cluster): Promise<void> {
-  const { run, layout } = cluster;
-  const current: ClusterNode[] = [];
+  const { run } = cluster;
+  const hasGrpc = (node: ClusterNode) => !cluster.selectsDirectLink(node);
   for (const node of cluster.with('broker'))
-    if (layout.releases.every(({ isEarlier }) => !isEarlier) || (await linksOf(node)).size > 0) current.push(node);
-  const hasGrpc = (node: ClusterNode) => current.includes(node) && !cluster.selectsDirectLink(node);
-  for (const node of current)
     for (const peer of cluster.with('broker').filter((one) => one !== node)) {
       const link = hasGrpc(node) && hasGrpc(peer) ? 'gRPC' : 'direct';
       const isUsed = async () => (await linksOf(node)).get(peer.id) === link;
       await run.expect(`${node.name} has a ${link} link to ${peer.name}`, isUsed, WAIT_MS_MAX);
-      run.count(current.includes(peer) ? `${link} links` : 'links to an earlier release');
+      run.count(`${link} links`);
     }
 }

@@ -264,9 +264,7 @@ export class ClusterNode {
       if (exit !== EXIT.unavailable && !this.mayBeRefused && !isShutdownTimeout(server))
         run.violate(`${this.name} exits with ${exit}: ${lastWords(server)}`);
     }
-    // This is how a broker of 0.7.0 is kept from serving beside a stored configuration.
-    const isKeptOut = this.mayBeRefused && lastWords(server).includes('config release');
-    if (exit === EXIT.internal && !isKeptOut) run.violate(`${this.name} has an internal error: ${lastWords(server)}`);
+    if (exit === EXIT.internal) run.violate(`${this.name} has an internal error: ${lastWords(server)}`);
     void run.pause(RESTART_MS).then(() => this.start());
   }
 }

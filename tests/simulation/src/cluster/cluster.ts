@@ -37,9 +37,6 @@ export const BROKER_PORT = 1229;
 export const isBrokerLink = (route?: Route): boolean =>
   route?.port === BROKER_PORT || route?.opening?.includes('BrokerLinkService') === true;
 
-export const isBefore = (version: string, other: string): boolean =>
-  version.localeCompare(other, 'en', { numeric: true }) < 0;
-
 export class Cluster {
   readonly run: Run;
   readonly layout: Layout;
@@ -100,11 +97,6 @@ export class Cluster {
     if (this.voters.includes(node)) this.voters.splice(this.voters.indexOf(node), 1, added);
     for (const one of this.nodes) if (one.settings['join'] === node.name) one.settings = { join: added.name };
     return added;
-  }
-
-  /** Whether nodes of this version or an earlier one run beside the release under test. */
-  isBeside(version: string): boolean {
-    return this.layout.releases.slice(1).some((release) => !isBefore(version, release.version));
   }
 
   selectsDirectLink(node: ClusterNode): boolean {

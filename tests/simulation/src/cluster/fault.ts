@@ -37,8 +37,6 @@ export interface Fault {
   readonly weight?: number;
   readonly needsJoin?: boolean;
   readonly needsIdenticalNodes?: boolean;
-  /** It is left out beside nodes of this release or an earlier one, whose own code fails. */
-  readonly failsUpTo?: string;
   /** Runs before the cluster forms. */
   readonly install?: (site: Pick<Site, 'cluster' | 'node'>) => unknown;
   /** Runs on the healthy cluster, before the faults that overlap this one. */

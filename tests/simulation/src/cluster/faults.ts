@@ -142,7 +142,6 @@ export const FAULTS = {
     kind: 'failure',
     weight: 3,
     needsJoin: true,
-    failsUpTo: '0.7.0',
     begin: removing(''),
   },
   'lost write-ahead log': { kind: 'failure', weight: 3, role: 'journal', begin: removing('/journal/wal') },
@@ -166,7 +165,6 @@ export const FAULTS = {
     weight: 2,
     role: 'journal',
     needsJoin: true,
-    failsUpTo: '0.7.0',
     begin: operator.loseTwoDisks,
   },
 
@@ -199,7 +197,7 @@ export const FAULTS = {
     begin: ({ cluster, prng }) =>
       shapeLinks(cluster, cluster.nodes, { mbit: prng.pick([2, 200]), roundTripMs: prng.pick([30, 80, 160]) }),
   },
-  'overloaded links': { kind: 'alone', weight: 4, role: 'broker', failsUpTo: '0.9.0', begin: overloadNarrowLinks },
+  'overloaded links': { kind: 'alone', weight: 4, role: 'broker', begin: overloadNarrowLinks },
 
   // Names
   'slow lookups': { kind: 'failure', begin: slowLookups },
@@ -207,7 +205,6 @@ export const FAULTS = {
     kind: 'other',
     weight: 2,
     role: 'broker',
-    failsUpTo: '0.7.0',
     begin: operator.startWithSlowLookups(slowLookups),
   },
   'failing lookups': {
@@ -230,7 +227,7 @@ export const FAULTS = {
       void node.command(prng.pick(['nodes balance', 'journal rebalance', 'members transfer-leadership'])),
   },
 
-  'config apply': { kind: 'other', weight: 4, failsUpTo: '0.7.0', begin: applyConfiguration },
+  'config apply': { kind: 'other', weight: 4, begin: applyConfiguration },
 
   'removed voter': { kind: 'other', weight: 2, role: 'meta', needsJoin: true, begin: maintenance.replaceRunningNode },
 
@@ -256,14 +253,12 @@ export const FAULTS = {
     weight: 2,
     role: 'meta',
     needsJoin: true,
-    failsUpTo: '0.8.0',
     begin: maintenance.joinBySharedName,
   },
-  'outdated file': { kind: 'other', weight: 2, role: 'broker', failsUpTo: '0.7.0', begin: startWithOutdatedFile },
+  'outdated file': { kind: 'other', weight: 2, role: 'broker', begin: startWithOutdatedFile },
   'cloned machine': {
     kind: 'other',
     weight: 2,
-    failsUpTo: '0.7.0',
     prepare: operator.takeImage,
     begin: operator.startClone,
   },
@@ -272,7 +267,6 @@ export const FAULTS = {
     weight: 3,
     role: 'journal',
     needsJoin: true,
-    failsUpTo: '0.7.0',
     install: operator.takeEarlyImage,
     begin: operator.startClone,
   },
@@ -280,7 +274,6 @@ export const FAULTS = {
     kind: 'alone',
     weight: 3,
     role: 'meta',
-    failsUpTo: '0.7.0',
     begin: operator.swapAddresses,
   },
   'short list': {
@@ -288,26 +281,23 @@ export const FAULTS = {
     weight: 2,
     role: 'meta',
     needsJoin: true,
-    failsUpTo: '0.7.0',
     install({ cluster }) {
       for (const node of cluster.othersThan(...cluster.voters)) node.settings = { join: at(cluster.voters, 0).name };
     },
     begin: operator.startEmptyWithOwnName,
   },
-  'move to new addresses': { kind: 'alone', weight: 3, failsUpTo: '0.7.0', begin: operator.moveCluster },
+  'move to new addresses': { kind: 'alone', weight: 3, begin: operator.moveCluster },
   'restore beside running nodes': {
     kind: 'alone',
     weight: 3,
     role: 'meta',
     needsJoin: true,
-    failsUpTo: '0.7.0',
     begin: operator.restoreBesideRunningNodes,
   },
   'broker without its file': {
     kind: 'other',
     weight: 3,
     needsJoin: true,
-    failsUpTo: '0.7.0',
     begin: ({ cluster }) => operator.addBroker(cluster, { hasFile: false }),
   },
 } as const satisfies Readonly<Record<string, Fault>>;

@@ -38,7 +38,7 @@ export async function interruptRemoval(site: Site): Promise<End> {
   client?.leave();
   if (!server?.isRunning) return replaceRunningNode(site);
   if (node.has('broker')) await insist(cluster, () => other, `nodes resume ${id}`);
-  if (!cluster.isBeside('0.8.0')) await expectAdvice(cluster, other, `journal serve ${id}`);
+  await expectAdvice(cluster, other, `journal serve ${id}`);
   return () => insist(cluster, () => other, `journal serve ${id}`);
 }
 
@@ -70,11 +70,9 @@ export async function rotateSecret({ cluster, node }: Site): Promise<End> {
   }
   Object.assign(node, { settings: { ...settings, ...before }, mayBeRefused: true });
   start();
-  if (!cluster.isBeside('0.8.0')) {
-    const namesSecret = () => node.server?.lines.some((line) => line.includes('grpc.secret')) === true;
-    await run.expect(`the log of ${node.name} names the secret`, namesSecret, NOTICED_MS);
-    if (cluster.voters.includes(node)) await expectAdvice(cluster, at(cluster.othersThan(node), 0), 'grpc.secret');
-  }
+  const namesSecret = () => node.server?.lines.some((line) => line.includes('grpc.secret')) === true;
+  await run.expect(`the log of ${node.name} names the secret`, namesSecret, NOTICED_MS);
+  if (cluster.voters.includes(node)) await expectAdvice(cluster, at(cluster.othersThan(node), 0), 'grpc.secret');
   return () => {
     node.settings = settings;
     node.restart('SIGKILL');

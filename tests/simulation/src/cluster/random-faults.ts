@@ -4,7 +4,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { ClusterJob } from '../simulator.mjs';
 import { expectConfiguredLinks } from './broker-links.js';
-import { Cluster, isBefore } from './cluster.js';
+import { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
 import { configurationOf } from './configuration.js';
 import { type Fault, NOTICED_MS } from './fault.js';
@@ -18,7 +18,7 @@ import { CLIENTS, Traffic } from './traffic.js';
 export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
   const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults?.map(faultNamed));
   const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
-  const ids = job.release.lacksJoin ? 'explicit' : plan.ids;
+  const { ids } = plan;
   const settings = {
     'mqtt.cluster.message_shards': plan.messageShards,
     ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
@@ -46,10 +46,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
   await expectConfiguredLinks(cluster);
   const traffic = new Traffic(cluster, { restores: episodes.some(({ main }) => main.fault.startsWith('restore')) });
   const nemesis = new Nemesis(cluster, traffic);
-  // Up to 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.
-  const hasEarlierRelease = releases.some(({ isEarlier, version }) => isEarlier && !isBefore('0.7.0', version));
-  const clients = hasEarlierRelease ? CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const })) : CLIENTS;
-  await Promise.all([traffic.start(clients), traffic.addIntruder()]);
+  await Promise.all([traffic.start(CLIENTS), traffic.addIntruder()]);
   for (const episode of episodes) {
     await run.pause(3_000);
     await playEpisode({ cluster, nemesis, episode, node: installed.get(episode) });
@@ -71,9 +68,8 @@ function faultNamed(name: string): FaultName {
   return found as FaultName; // its own key
 }
 
-function whyLeftOut({ needsJoin, failsUpTo }: Fault, cluster: Cluster): string | undefined {
-  if (needsJoin && cluster.layout.ids === 'explicit') return 'it needs `join`';
-  return failsUpTo && cluster.isBeside(failsUpTo) ? `it fails in ${failsUpTo}` : undefined;
+function whyLeftOut({ needsJoin }: Fault, cluster: Cluster): string | undefined {
+  return needsJoin && cluster.layout.ids === 'explicit' ? 'it needs `join`' : undefined;
 }
 
 async function playEpisode(given: {

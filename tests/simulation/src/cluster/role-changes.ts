@@ -53,7 +53,7 @@ export async function dropBrokerRole({ cluster, traffic, node, prng }: Site): Pr
   await switchTo(cluster, node, without(roles, 'broker'));
   const start = prng.chance(0.5) ? node.hold('SIGTERM') : undefined;
   if (start) await node.server?.exited;
-  if (!cluster.isBeside('0.8.0')) await configurationOf(cluster).revokeTopic(traffic, prng);
+  await configurationOf(cluster).revokeTopic(traffic, prng);
   start?.();
   return () => switchTo(cluster, node, roles);
 }
@@ -66,11 +66,9 @@ export async function dropMetaRole(site: Site): Promise<End> {
   const { roles } = node;
   const other = prng.pick(cluster.voters.filter((voter) => voter !== node));
   await switchTo(cluster, node, withoutMeta(node));
-  if (!cluster.isBeside('0.8.0')) {
-    await cluster.run.pause(NOTICED_MS);
-    await proveTolerance(site, other);
-    await expectAdvice(cluster, other, `members remove ${node.id}`);
-  }
+  await cluster.run.pause(NOTICED_MS);
+  await proveTolerance(site, other);
+  await expectAdvice(cluster, other, `members remove ${node.id}`);
   return () => switchTo(cluster, node, roles);
 }
 
@@ -83,7 +81,7 @@ export async function moveVote({ cluster, node }: Site): Promise<End> {
     (await successor.list<{ role: string }>('members list')).every(({ role }) => role !== 'learner');
   await cluster.run.expect(`${successor.name} votes`, allVote, NOTICED_MS);
   await switchTo(cluster, node, withoutMeta(node));
-  if (!cluster.isBeside('0.8.0')) await expectAdvice(cluster, successor, remedy);
+  await expectAdvice(cluster, successor, remedy);
   return async () => {
     await insist(cluster, () => successor, `${remedy} --yes`);
     await heal(cluster);
@@ -106,10 +104,8 @@ export async function migrateToSplitRoles(site: Site): Promise<End> {
   };
   if (!(await run.until(isDrained, DRAINED_MS_MAX, POLL_MS))) throw new Error('the journals are not drained');
   for (const voter of voters) await switchTo(cluster, voter, ['meta'], 'meta-only');
-  if (!cluster.isBeside('0.8.0')) {
-    await configurationOf(cluster).revokeTopic(traffic, prng);
-    await first.command(`journal serve ${at(journals, 0).id}`); // too early: it must not end the brokers' failover
-  }
+  await configurationOf(cluster).revokeTopic(traffic, prng);
+  await first.command(`journal serve ${at(journals, 0).id}`); // too early: it must not end the brokers' failover
   await heal(cluster);
   await proveTolerance(site, prng.pick(brokers));
   return async () => {

@@ -22,8 +22,8 @@ export type ClientWorkOptions = Pick<WorkOptions, 'concurrency' | 'closeTimeoutM
 export interface Client extends AsyncDisposable {
   /**
    * Runs the handler for the jobs of a declared queue, on a connection of its own, which it restores when it is lost.
-   * Errors: QUEUE_NOT_FOUND, QUEUE_CONFLICT, NOT_AUTHORIZED, QUOTA_EXCEEDED, UNSUPPORTED_PROTOCOL_VERSION (the server is
-   * older than release 0.8), CONNECTION_CLOSED, ENGINE_CLOSED, INVALID_ARGUMENT, INVALID_OPTION.
+   * Errors: QUEUE_NOT_FOUND, QUEUE_CONFLICT, NOT_AUTHORIZED, QUOTA_EXCEEDED, UNSUPPORTED_PROTOCOL_VERSION (the server
+   * lacks the worker protocol), CONNECTION_CLOSED, ENGINE_CLOSED, INVALID_ARGUMENT, INVALID_OPTION.
    */
   work(
     queue: string,

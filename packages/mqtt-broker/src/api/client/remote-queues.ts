@@ -232,6 +232,6 @@ function checkConnack({ properties }: ConnackPacket): void {
   if (hasUserProperty(properties, WORKER_PROPERTY)) return;
   throw new MqttError(
     'UNSUPPORTED_PROTOCOL_VERSION',
-    'the server does not support work(): upgrade it to RobustMQ 0.8 or later, or use a stock MQTT client',
+    'the server does not support work(): upgrade it to a current RobustMQ, or use a stock MQTT client',
   );
 }

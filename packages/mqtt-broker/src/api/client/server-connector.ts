@@ -168,7 +168,7 @@ export class ServerConnector {
     } catch (error) {
       connection.close('it was not accepted');
       if (!(error instanceof MqttError)) throw error;
-      // Release 0.8 cannot renew a login.
+      // This server cannot renew a login.
       if (renewal && error.reasonCode === ReasonCode.badAuthenticationMethod)
         return await this.#openAt(url, { ...request, renewal: undefined });
       if (error.code !== 'CONNECTION_CLOSED') throw error;

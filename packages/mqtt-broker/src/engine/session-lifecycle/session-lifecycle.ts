@@ -92,8 +92,7 @@ const END_RETRY_MS = 5000;
 const CLAIM_RETRY_MS = 500;
 /**
  * How far to advance the session epoch after a failed handover, so that it exceeds the epochs that the requester may
- * have used. A requester that runs an older version uses up to two: one when the session arrives, and one for the
- * connection.
+ * have used. It applies if the requester has not reported them.
  */
 const RECEIVER_EPOCHS = 3;
 

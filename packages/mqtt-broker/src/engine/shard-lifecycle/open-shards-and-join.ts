@@ -1,7 +1,7 @@
 // Opens the message shards at startup, determines the streams in effect, and joins the cluster.
 //
 // A broker follows the stored plan (stream-plan.ts) if a listed peer does, or has run since the plan was written.
-// Otherwise its own configuration becomes the plan, except for streams that get no slot beside an earlier version.
+// Otherwise its own configuration becomes the plan.
 
 import type { MetaClient, Transaction } from '@robustmq/meta-raft/client';
 import { unchanged } from '@robustmq/meta-raft/internal';

@@ -1,7 +1,7 @@
 // In a cluster, one broker watches all topics. It polls each peer every second for the topics that were published
 // there, and raises an alarm only for a time that all responses cover.
 //
-// Requests and responses are JSON in an unnumbered frame, which earlier releases ignore. A peer reports a topic until
+// Requests and responses are JSON in an unnumbered frame. A peer reports a topic until
 // a request confirms the round that included it, so a lost frame loses nothing.
 
 import { encodeFrame, FrameType } from '../../cluster/inter-broker-wire-format.js';
@@ -12,7 +12,7 @@ import type { WatchRule } from './watch-rules.js';
 
 export type Peer = Pick<PeerConnection, 'node' | 'epoch' | 'isHeard' | 'sendVolatile'>;
 
-/** A published topic. Earlier releases omit whether its client had just connected. */
+/** A published topic, and whether its client had just connected. */
 export type Activity = readonly [topic: string, client: string, isAtStart?: boolean];
 
 /** `at` is the time of the request on the watching broker. */

@@ -79,7 +79,7 @@ export interface Monitoring {
   readonly timeoutMs: number;
   /** Set for a suspect: how many messages the member may have in flight, including this one. */
   readonly batchMax?: number | undefined;
-  /** How long `batchMax` may hold back other messages. Release 0.8 sets no limit. */
+  /** How long `batchMax` may hold back other messages. */
   readonly isolationMs?: number | undefined;
   /** The number of earlier deliveries that failed. Default: 0. */
   readonly failures?: number | undefined;

@@ -1,6 +1,5 @@
-// A metadata key that exists while the cluster has stored settings. It lies among the queue records on purpose: a
-// broker of 0.7.0, which does not know stored settings, fails to parse its value. So that broker cannot serve with the
-// settings of its own configuration file.
+// A metadata key that releases 0.8.0 to 0.14.0 wrote with the stored settings. It lies among the queue records, but its
+// value is not JSON, so their readers skip it.
 
 /** Takes the place of a queue's name in the key. No share group can have this name. */
 export const SETTINGS_MARKER = '+stored-settings';

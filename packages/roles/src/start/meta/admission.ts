@@ -16,7 +16,6 @@ import { type Node, runsRole } from '../../node/node.js';
 import { recordRaftId } from '../../node/restore-record.js';
 import { assertNotDecommissioned } from '../../node-table/decommission-record.js';
 import { assertNoOutdatedNode } from '../../node-table/outdated-nodes.js';
-import { peerAccess } from '../../rpc-clients/create-meta-client.js';
 import { retryUntilReady } from '../../rpc-clients/retry-until-ready.js';
 import { assertSameCluster, type RaftIds } from './cluster-guard.js';
 import { assertNotCopiedDirectory, checkAgainstRegisteredNodes, hasExited } from './identity-conflicts.js';
@@ -32,7 +31,7 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
     const raftIds = await raftIdsOf(node, role);
     const restore = await assertSameCluster(node, meta, raftIds);
     await assertNotDecommissioned(meta, id);
-    const calls = new NodeCalls(peerAccess(config, node.tls));
+    const calls = new NodeCalls({ secret: config.grpc.secret, credentials: node.tls?.client });
     await assertNoOutdatedNode({ self: id, signal }, { meta, calls, clock, note: steps.note });
     if (config.join === undefined) await assertNotAssigned(meta, id, directory.id);
     // If this directory is a copy, the original may be starting too. It is not registered until its journal has

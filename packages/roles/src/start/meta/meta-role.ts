@@ -163,7 +163,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
 async function checkBeforeFirstVote({ config, tls, clock, steps }: Node, signal: AbortSignal): Promise<void> {
   if ((await readRaftIdentity(config.data_path)) !== undefined) return;
   const meta = await metaClientFor(config, { clock });
-  const calls = new NodeCalls(peerAccess(config, tls));
+  const calls = new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client });
   try {
     await assertNoOutdatedNode({ self: config.node_id, signal }, { meta, calls, clock, note: steps.note });
   } catch (error) {

@@ -24,14 +24,11 @@ export interface Parts {
 export class Stage {
   readonly run: Run;
   readonly release: Release;
-  /** Undefined if it is not built. */
-  readonly beforeStoredSettings: Release | undefined;
   readonly client: ClusterJob['client'];
   readonly prng: Prng;
 
-  constructor(run: Run, { release, beforeStoredSettings, client }: ClusterJob) {
+  constructor(run: Run, { release, client }: ClusterJob) {
     this.client = client;
-    this.beforeStoredSettings = beforeStoredSettings;
     this.run = run;
     this.release = release;
     this.prng = run.prng.fork('scenario');

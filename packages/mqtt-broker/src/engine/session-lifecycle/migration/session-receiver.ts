@@ -100,7 +100,7 @@ export class SessionReceiver {
     );
     const since = positions.map((to, shard) => ({ shard, offset: endsThere[shard] ?? 0, to }));
     const unread = [...unreadParts(moved.unread, saved), ...since];
-    // A peer of an earlier version may pass on offsets in removed shards, whose numbers new streams will reuse.
+    // A stored record may still have offsets in removed shards, whose numbers new streams will reuse.
     const open = positions.map(() => Number.POSITIVE_INFINITY);
     const isStale = refersToLostMessages(moved, open);
     const { record, subscriptions } = isStale ? withOffsetsCapped(moved, open) : moved;

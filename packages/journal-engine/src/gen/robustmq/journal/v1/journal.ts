@@ -3236,7 +3236,7 @@ export const JournalServiceService = {
     responseSerialize: (value: CreateShardResponse): Buffer => Buffer.from(CreateShardResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateShardResponse => CreateShardResponse.decode(value),
   },
-  /** Creates a shard unless it exists. Not a flag of CreateShard, which an older node would ignore. */
+  /** Creates a shard unless it exists. */
   ensureShard: {
     path: "/robustmq.journal.v1.JournalService/EnsureShard" as const,
     requestStream: false as const,
@@ -3396,7 +3396,7 @@ export interface JournalServiceServer extends UntypedServiceImplementation {
   /** Fences the lower epochs of one of several concurrent writers: either the caller or a stopped writer. */
   claimWriter: handleUnaryCall<ClaimWriterRequest, ClaimWriterResponse>;
   createShard: handleUnaryCall<CreateShardRequest, CreateShardResponse>;
-  /** Creates a shard unless it exists. Not a flag of CreateShard, which an older node would ignore. */
+  /** Creates a shard unless it exists. */
   ensureShard: handleUnaryCall<EnsureShardRequest, EnsureShardResponse>;
   deleteShard: handleUnaryCall<DeleteShardRequest, DeleteShardResponse>;
   /** Lists the shards that this node writes. */
@@ -3490,7 +3490,7 @@ export interface JournalServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateShardResponse) => void,
   ): ClientUnaryCall;
-  /** Creates a shard unless it exists. Not a flag of CreateShard, which an older node would ignore. */
+  /** Creates a shard unless it exists. */
   ensureShard(
     request: EnsureShardRequest,
     callback: (error: ServiceError | null, response: EnsureShardResponse) => void,

@@ -31,7 +31,7 @@ export const BrokerChange = {
   SERVE: 2,
   /** SEND_AWAY - Moves `count` clients to peers. */
   SEND_AWAY: 3,
-  /** DRAIN_OVER - Like DRAIN, but spread over `duration_seconds`. It is a value of its own, so that releases up to 0.13 refuse it. */
+  /** DRAIN_OVER - Like DRAIN, but spread over `duration_seconds`. */
   DRAIN_OVER: 4,
 } as const;
 
@@ -67,7 +67,6 @@ export interface AskResponse {
   answer: string;
 }
 
-/** Older versions ignore these fields. */
 export interface GetBrokerRequest {
   /** Responds from memory, and leaves `state` empty. */
   skipHealthChecks?:
@@ -89,9 +88,9 @@ export interface GetBrokerResponse {
   sessions: number;
   /** The node ids of the listed brokers that this broker cannot reach. */
   unheard: number[];
-  /** Whether a broker is running, even if it is not accepting clients. Older versions omit this field. */
+  /** Whether a broker is running, even if it is not accepting clients. */
   runs: boolean;
-  /** JSON, defined in packages/roles/src/node-state/node-state.ts. Older versions omit this field. */
+  /** JSON, defined in packages/roles/src/node-state/node-state.ts. */
   nodeState?: string | undefined;
 }
 
