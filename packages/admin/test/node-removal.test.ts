@@ -84,7 +84,7 @@ const interruptAt = (waiting: RegExp) => (line: string) => {
 
 describe('a relaxed shard with one replica', () => {
   const state = { phase: 'running', acceptsClients: true, memoryPressure: 'normal', disks: [], unreachablePeers: [] };
-  const stop = (node: number) => whenSafe(loaded, interruptAt(/^waiting/), async (warnings) => warnings, node);
+  const stop = (node: number) => whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped', node);
   const setFactor = async () => {
     const services = {
       program: 'robust-server',
@@ -105,18 +105,7 @@ describe('a relaxed shard with one replica', () => {
     nodeState = JSON.stringify(state);
   });
 
-  it.each([2, 3])('on a node of 0.13.0 lets node %i stop, with a warning', async (node) => {
-    expect(await stop(node)).toEqual([expect.stringMatching(/sessions depend on node 2.*Upgrade node 2/)]);
-  });
-
-  it('on a node of 0.13.0 does not hold up a change of the factor', async () => {
-    const { reassignment, warnings } = await setFactor();
-    expect(reassignment).toMatchObject({ done: true, message: expect.stringContaining('Upgrade node 2') });
-    expect(warnings).toEqual([expect.stringMatching(/^1 shard will stay unreplicated.*Upgrade node 2/)]);
-  });
-
-  it('on an upgraded node is treated like any other shard', async () => {
-    nodeState = JSON.stringify({ ...state, replicatesRelaxedShards: true });
+  it('is treated like any other shard', async () => {
     await expect(stop(2)).rejects.toThrow('only replica');
     expect(await setFactor()).toMatchObject({ reassignment: { done: false, shardsToUpdate: 1 }, warnings: [] });
   });

@@ -32,7 +32,7 @@ export const stopNode = defineOperation({
       throw new OperationError('INVALID_REQUEST', `This is node ${here}, not node ${input.nodeId}.`, {
         hint: 'Send the request to that node.',
       });
-    const lock = input.whenSafe ? await lockForStop(here, context) : undefined; // held until this process ends
+    if (input.whenSafe) await lockForStop(here, context); // held until this process ends
     await context.audit(`stopped node ${here}`);
     // A second signal would end the process without a graceful shutdown.
     if (!context.node.context.stopSignal.aborted) await requestStop(process.pid);
@@ -40,7 +40,6 @@ export const stopNode = defineOperation({
       message: `Node ${here} is stopping.`,
       nodeId: here,
       deadlineSeconds: config.shutdown.deadline_ms / 1000,
-      ...(lock?.warnings.length ? { warnings: [...lock.warnings] } : {}),
     };
   },
   audit: () => undefined,

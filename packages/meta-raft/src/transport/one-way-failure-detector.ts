@@ -17,10 +17,7 @@ const MISSED_ACKS_MAX = 7;
  * is reopened at the first attempt, because the network was then merely slow.
  */
 const MISSED_ACKS_MAX_SLOW = 4 * MISSED_ACKS_MAX;
-/**
- * Detection starts after this many acknowledgements on a connection. Older versions acknowledge only once, on
- * connecting, and must not be mistaken for a one-way failure.
- */
+/** Detection starts after this many acknowledgements on a connection, because the first only accepts it. */
 const ACKS_MIN = 2;
 
 assert(MISSED_ACKS_MAX * CHECK_INTERVAL_MS > 2 * ACK_INTERVAL_MS, 'one late acknowledgement is tolerated');

@@ -105,5 +105,8 @@ it('a filter is announced with its first subscription and withdrawn with its las
   told.release('a', 'kept');
   expect(sent[1]).toBe('{"change":"remove","kind":"kept","filter":"a"}');
   expect(() => decodeFilterChange(Buffer.from([9, 1]))).toThrow('unknown filter change');
-  expect(decodeFilterChange(encodeFilterChange({ change: 'known', version: 0 }))).toEqual({ change: 'known', version: 0 });
+  expect(decodeFilterChange(encodeFilterChange({ change: 'known', version: 0 }))).toEqual({
+    change: 'known',
+    version: 0,
+  });
 });

@@ -16,7 +16,7 @@ test('The barrier waits for all queried peers, except those that stop responding
   void questions.request(peers).then((outcome) => {
     state = outcome;
   });
-  questions.onResponse(Buffer.from(one.heard[0] ?? []), peers[0]);
+  questions.onResponse(Buffer.concat(one.heard, 12), peers[0]);
   questions.endWaits();
   await turn();
   const before = state;

@@ -46,7 +46,7 @@ it('A superseded CONNECT stops waiting, because the newer CONNECT may be waiting
 
 it('An unreadable session is returned to its peer, and its CONNECT stops waiting', async () => {
   const asked = ask();
-  reply(peers[0], { is: 'none' });
+  reply(peers[0], { is: 'none', ends: [] });
   expect(() => reply(peers[1], { is: 'session', session: { record: 'of a later version' } })).toThrow();
   expect(peers[1].heard.at(-1)).toMatchObject({ taken: false, epoch: 0 });
   expect(await asked).toMatchObject({ session: undefined, isComplete: false, without: [2] });
@@ -55,8 +55,8 @@ it('An unreadable session is returned to its peer, and its CONNECT stops waiting
 it('The next session of a client is ordered after the session that a peer has ended', async () => {
   const asked = ask();
   const highest = tickets.highest + 5_000; // from a clock that runs ahead
-  reply(peers[0], { is: 'none', highest });
-  reply(peers[1], { is: 'none' }); // from an earlier version
+  reply(peers[0], { is: 'none', ends: [], highest });
+  reply(peers[1], { is: 'none', ends: [] });
   await asked;
   expect(tickets.highest).toBe(highest);
 });
@@ -101,10 +101,10 @@ it.each(['taken', 'returned'] as const)('notifies both peers that offer a sessio
 
 it('A reply is awaited while it is arriving, although it delays the heartbeats', async () => {
   const asked = ask();
-  reply(peers[0], { is: 'none' });
+  reply(peers[0], { is: 'none', ends: [] });
   Object.assign(peers[1], { isHeard: false, isReceiving: () => true });
   questions.endWaits();
   Object.assign(peers[1], { isHeard: true, isReceiving: () => false });
-  reply(peers[1], { is: 'none' });
+  reply(peers[1], { is: 'none', ends: [] });
   expect(await asked).toMatchObject({ isComplete: true });
 });

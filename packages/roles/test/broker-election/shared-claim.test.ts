@@ -132,7 +132,6 @@ describe('a broker that serves together with peers', () => {
   it.each([
     ['serves', { state: 'serves', runs: true }],
     ['is drained', { state: 'standing by: drained', runs: true }],
-    ['is of the version before', { state: 'serves', runs: false }],
   ])(
     'stays in standby while it cannot reach the port of an earlier broker that %s, and both report that',
     async (_, alive) => {

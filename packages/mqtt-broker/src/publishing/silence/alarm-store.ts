@@ -29,7 +29,7 @@ export interface AlarmStoreDeps {
 /** Each save rewrites all parts in one batch. They are encoded one at a time, so that clients are not delayed. */
 const PARTS = 16;
 const BATCH = 256;
-/** The key prefixes. Earlier releases skip the dismissed topics, and leave them in place. */
+/** The key prefixes. */
 const KEYS = { rows: '1/', dismissed: 'dismissed/' } as const;
 
 /** Calls must not overlap. Errors: StorageError. */

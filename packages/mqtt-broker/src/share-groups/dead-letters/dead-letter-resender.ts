@@ -58,7 +58,7 @@ interface ResendRecord extends GroupName {
   readonly resent: StreamCheckpoint;
   /** The end of the stream when the resend was requested; absent once it is complete. */
   readonly until?: StoredAt | undefined;
-  /** By shard id, the offset below which the group's queue has imported the dead letters. Release 0.5 ignores it. */
+  /** By shard id, the offset below which the group's queue has imported the dead letters. */
   readonly imported?: Readonly<Record<string, number>> | undefined;
 }
 
