@@ -116,9 +116,9 @@ it('a release cannot leave join', async () => {
 });
 
 it.each([
-  ['settings: { start: { deadline_ms: 3600000 } }', 'deadline_ms = 3600000'],
-  ['settings: { mqtt: { topics: { streams: ["a a/#"] } } }', 'streams = ["a a/#"]'],
-  ['split: { enabled: true, broker: { settings: { kafka: { partitions: ["a=2"] } } } }', 'partitions = ["a=2"]'],
+  ['settings: { start: { deadline_ms: 3600000 } }', 'the setting deadline_ms'],
+  ['settings: { mqtt: { topics: { streams: ["a a/#"] } } }', 'the setting streams'],
+  ['split: { enabled: true, broker: { settings: { kafka: { partitions: ["a=2"] } } } }', 'the setting partitions'],
   ['env: [{ name: ROBUSTMQ_JOURNAL__RETENTION_MS, value: "5" }]', 'ROBUSTMQ_JOURNAL__RETENTION_MS'],
 ])('refuses %s, with which no pod would start', async (values, name) => {
   await expect(upgrade('', values)).rejects.toThrow(name);

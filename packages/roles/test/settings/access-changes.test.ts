@@ -8,7 +8,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type RunningBroker, type StartBrokerDeps, startBroker } from '@robustmq/mqtt-broker';
 import { DUMMY_HASH, DUMMY_VERIFIER, installPlugins } from '@robustmq/mqtt-broker/internal';
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
-import { type Config, Health, type LoadedConfig, loadConfig } from '@robustmq/node-runtime';
+import { type Config, Health, type LoadedConfig, loadConfig, publicName } from '@robustmq/node-runtime';
 import { allSettings } from '@robustmq/node-runtime/internal';
 import { at } from '@robustmq/stdx/at';
 import { GiB } from '@robustmq/stdx/byte-size';
@@ -314,7 +314,7 @@ afterAll(() => {
 });
 
 it('draws every setting of the logins, the rules, the listeners and the plug-ins', () => {
-  const keys = allSettings().map(({ path }) => path.join('.'));
+  const keys = allSettings().map(({ path }) => publicName(path.join('.')));
   expect(keys.filter((key) => /^mqtt\.(auth|acl|listeners|plugins)\b/.test(key) && !isDrawn(key))).toEqual([]);
 });
 
