@@ -59,7 +59,8 @@ it('reads many concurrently written entries although their history is short', as
     if (known.get('0001') === undefined) onGone();
   };
   const watched = await PrefixWatcher.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
-  expect([known.size, known.get('1000')]).toEqual([1001, 'new']);
+  // The deletion may or may not have arrived while the pages were read.
+  expect([names.filter((name) => name !== '0001' && !known.has(name)), known.get('1000')]).toEqual([[], 'new']);
   await isGone;
   expect(['0000', '0001', '1000'].map((key) => known.get(key))).toEqual(['new', undefined, 'new']);
   expect(revisions).toEqual([undefined, undefined]); // an old revision may be compacted, and costs a scan of all keys
