@@ -3,7 +3,7 @@ import { listOf, nodeId, unreachableNodes } from './common-fields.js';
 
 const oldestQueuedMessageAgeMs = z.number().describe('The age of the oldest queued message.');
 
-/** Optional, because nodes of earlier releases do not report them. */
+/** Each is optional, because it applies only to some bridges. */
 export const BRIDGE_SHORTFALL = {
   waitingQos0Messages: z
     .number()

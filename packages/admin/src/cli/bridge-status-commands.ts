@@ -17,13 +17,16 @@ export async function listBridges(
   const configured = url === undefined ? Object.keys((await withStoredConfig(load())).config.bridges) : [];
   const bridges = allBridges(await client.report('brokers'), configured);
   if (bridges.length === 0) remarkEmpty('no bridges are configured', 'see docs/bridges.md');
-  const lines = bridges.map(({ say }) => say);
-  return result(bridges, lines);
+  return result(
+    bridges.map(({ item }) => item),
+    bridges.map(({ line }) => line),
+  );
 }
 
 interface DescribedBridge {
-  readonly name: string;
-  readonly say: string;
+  /** As in `GET /bridges`: a bridge, an orphaned queue or a problem. */
+  readonly item: { readonly name: string };
+  readonly line: string;
 }
 
 /** Returns all running bridges, `configured` bridges, orphaned queues and problems, sorted by name. */
@@ -38,26 +41,24 @@ export function allBridges(
   const problems = clusterBridgeProblems(bridges);
   const known = [...all.map(({ bridge }) => bridge), ...problems];
   const idle = configured.filter((name) => known.every((bridge) => bridge.name !== name));
+  const notRunning = idle.map((name) => ({ name, message: 'not running on any reachable node; see `nodes list`' }));
   const described = [
     ...all.map(({ node, bridge }) => ({
-      ...toBridge(bridge, node),
-      ...bridge,
-      node,
-      say: describeBridge(bridge, answers.length > 1 ? node : undefined),
+      item: toBridge(bridge, node),
+      line: describeBridge(bridge, answers.length > 1 ? node : undefined),
     })),
     ...clusterOrphans(bridges).map((queue) => ({
-      ...toOrphanedQueue(queue),
-      ...queue,
-      state: 'orphaned',
-      say: `${queue.name}  not configured  ${queue.say}`,
+      item: toOrphanedQueue(queue),
+      line: `${queue.name}  not configured  ${queue.say}`,
     })),
-    ...problems.map(({ name, message }) => ({ name, problem: message, say: `${name}  ${message}` })),
-    ...idle.map((name) => ({
-      name,
-      say: `${name}  not running on any reachable node; see \`nodes list\``,
+    ...[...problems, ...notRunning].map(({ name, message }) => ({
+      item: { name, message },
+      line: `${name}  ${message}`,
     })),
   ];
-  return described.sort((one, other) => (one.name < other.name ? -1 : Number(one.name > other.name)));
+  return described.sort(({ item: one }, { item: other }) =>
+    one.name < other.name ? -1 : Number(one.name > other.name),
+  );
 }
 
 /** Errors: USAGE for an unknown name. */

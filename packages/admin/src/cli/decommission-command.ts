@@ -21,7 +21,7 @@ export async function decommission(
   clock: Clock = systemClock,
 ): Promise<undefined> {
   let step = await onceOffline(request.nodeId, () => client.call(decommissionNode, request), { print, clock });
-  // A line that recurs is no progress, as when a service manager keeps restarting a node of version 0.4.
+  // A line that recurs is no progress, as when a service manager keeps restarting the node.
   const printed = new Set<string>();
   let line = asLine(step.message);
   let progressMs = clock.now();

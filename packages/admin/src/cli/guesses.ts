@@ -48,6 +48,11 @@ export const GUESSES: Guesses = {
   advice: {
     'streams add': inFile('streams', 'filter = "sensors/#"', 'run "reload"'),
     'streams delete': notInFile('streams', 'run "reload"'),
+    'groups add':
+      'a share group exists while it has members. "queues add NAME --filter FILTER" creates a queue, with retries and dead letters unless you add --max-deliveries off --retry-delay off',
+    'groups delete': 'a share group ends with its last member, and "queues delete NAME" deletes a queue',
+    ...each(['decommission', 'journal delete'], '"nodes delete NAME" removes a node from the cluster'),
+    ...each(['broker', 'brokers'], 'a broker is a node, so use "nodes list" and the other commands of "nodes --help"'),
     'bridges add': inFile('bridges', 'url and out', 'run "reload"'),
     'bridges delete': notInFile('bridges', 'run "reload"'),
     ...each(

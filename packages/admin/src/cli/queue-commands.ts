@@ -69,7 +69,7 @@ export const queueCommands: readonly AdminCommand[] = [
       const consumers = given.anyConsumer ? null : given.consumer;
       const jobProperties = parseSwitch('job-properties', given.jobProperties);
       const parallelDispatch = parseSwitch('parallel-dispatch', given.parallelDispatch);
-      const input = { name: given.name, ...parseQueueFlags(given, 'off'), consumers, jobProperties, parallelDispatch };
+      const input = { name: given.name, ...parseQueueFlags(given), consumers, jobProperties, parallelDispatch };
       report(await client.call((await changes()).addQueue, input));
     },
   }),

@@ -16,19 +16,19 @@ export const QUEUE_FLAGS = {
 const TIME = { expected: 'a time such as 30s', parse: (text: string) => parseDuration(text) };
 const COUNT = { expected: 'an integer', parse: (text: string) => (/^\d{1,15}$/.test(text) ? Number(text) : undefined) };
 
-/** A flag with the value `unset` becomes null. Errors: USAGE. */
-export function parseQueueFlags(given: Given<Record<never, never>, typeof QUEUE_FLAGS>, unset: 'off' | 'default') {
+/** A flag with the value `off` becomes null. Errors: USAGE. */
+export function parseQueueFlags(given: Given<Record<never, never>, typeof QUEUE_FLAGS>) {
   const option = (flag: string, text: string | undefined, { expected, parse }: typeof TIME) => {
     if (text === undefined) return undefined;
-    if (text === unset) return null;
+    if (text === 'off') return null;
     const value = parse(text);
     if (value !== undefined) return Math.round(value);
-    const problem = `--${flag} must be ${expected}, or "${unset}"`;
+    const problem = `--${flag} must be ${expected}, or "off"`;
     throw new RuntimeError('USAGE', [problem, durationAmbiguity(text) ?? []].flat().join(': '));
   };
   return {
     topicFilter: given.filter,
-    strategy: given.strategy === unset ? null : given.strategy,
+    strategy: given.strategy === 'off' ? null : given.strategy,
     ackTimeoutMs: option('ack-timeout', given.ackTimeout, TIME),
     maxDeliveries: option('max-deliveries', given.maxDeliveries, COUNT),
     maxInflight: option('max-inflight', given.maxInflight, COUNT),

@@ -57,7 +57,7 @@ interface StopOptions {
   readonly onAsked: (server: string) => void;
 }
 
-/** A signal also stops a server that is stalled, has no quorum or runs an earlier version. */
+/** A signal also stops a server that is stalled or has no quorum. */
 async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContext): Promise<undefined> {
   const { print, result, stop, auditOffline } = context;
   const loaded = context.load();

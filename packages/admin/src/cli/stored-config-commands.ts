@@ -9,7 +9,7 @@ import type { applySettings } from '../operations/stored-config-operations.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, type Outcome, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
-import { table } from './text-output.js';
+import { table, timeText } from './text-output.js';
 
 const FLAGS = {
   ...PREVIEW_FLAGS,
@@ -40,7 +40,7 @@ async function change(operation: object, input: object, flags: ChangeFlags, cont
   if (flags.dryRun) return report(preview);
   print(preview.message);
   warn(preview);
-  const { risks, notable = ['the configuration'] } = preview; // a node of 0.8.0 calls no change harmless
+  const { risks, notable } = preview;
   await confirm(() => {
     if (risks.length > 0) return `Confirm this change, because ${risks.join(', and ')}.`;
     return notable.length > 0 ? `Confirm this change of ${notable.join(', ')}.` : undefined;
@@ -97,11 +97,11 @@ export const storedConfigCommands: readonly AdminCommand[] = [
     typed: 'config history',
     about: 'list the stored revisions of the configuration, and the revision of each broker',
     examples: [],
-    run: async (_, { client, result, remark, times }) => {
+    run: async (_, { client, result, remark }) => {
       const history = await client.call((await operations()).getConfigHistory, {});
       const rows = history.items.map((one) => [
         `${one.revision}${one.revision === history.currentRevision ? ' (current)' : ''}`,
-        times.timestamp(one.createdAt),
+        timeText(one.createdAt),
         one.user,
         describeRevision(one),
       ]);

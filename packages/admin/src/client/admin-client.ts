@@ -91,11 +91,7 @@ export class AdminClient {
     let confirmed = input;
     if (operation.preview !== undefined && !this.#isDryRun)
       await this.#terminal.confirm(async () => {
-        const preview = await this.preview(operation, input).catch((error: unknown) => {
-          // A server of an earlier version has no preview of some operations.
-          if (!hasCode(error, 'INVALID_REQUEST') || error.problem.errors?.[0]?.field !== 'dryRun') throw error;
-        });
-        if (!preview) return undefined;
+        const preview = await this.preview(operation, input);
         const { message, wouldDelete, incomplete, warnings = [], confirmWith } = preview;
         confirmed = Object.assign({}, input, confirmWith);
         const isHarmless = Object.keys(wouldDelete).length === 0 && !incomplete && !confirmWith?.['confirmed'];
@@ -118,7 +114,7 @@ export class AdminClient {
     return preview as z.output<Of['previewOutput']>; // the API only grows
   }
 
-  /** Reports need neither the metadata nor the cluster's secret, and servers of earlier versions have them too. */
+  /** Reports need neither the metadata nor the cluster's secret. */
   async report<Name extends 'brokers' | 'clients'>(name: Name, matching = ''): Promise<Reports[Name]> {
     const report = (await (await this.#transport()).report(name, matching)) as Reports[Name]; // a report only grows
     const nodes = report.missing.map(({ node, reason }) => ({ nodeId: node, reason }));

@@ -140,7 +140,7 @@ const readJson: Reader = async (response, server) => {
   const body = headers['content-type']?.includes('json') ? JSON.parse(content) : undefined;
   if (typeof body !== 'object' || body === null) throw new ForeignResponse(server.base, status);
   if (status < 400 || 'checks' in body) return body; // a node that is not ready reports its checks with 503
-  if (status === 404 && (body.code === 'NO_ROUTE' || body.code === 'ROUTE_NOT_FOUND'))
+  if (status === 404 && body.code === 'ROUTE_NOT_FOUND')
     throw new RuntimeError('USAGE', `${server.base} is too old for this command: upgrade it, or use another node`);
   if (status === 404 && 'known' in body)
     throw new RuntimeError('USAGE', `${server.base} has no HTTP API: check the path of --url, and its http.login`);

@@ -1,6 +1,6 @@
 // Reaches the node that the configuration describes. An operation that needs only the metadata runs in the command, so
-// it works while that node is stopped. Others run on the node, over gRPC. If the node is stopped or runs an earlier
-// version, the command queries the cluster itself where the operation allows that.
+// it works while that node is stopped. Others run on the node, over gRPC. If the node is stopped or lacks the
+// operation, the command queries the cluster itself where the operation allows that.
 
 import { formatAddress, type LoadedConfig, listNodes, RuntimeError } from '@robustmq/node-runtime';
 import { NodeCallError } from '@robustmq/node-runtime/internal';
@@ -70,8 +70,8 @@ export function localTransport(options: LocalOptions): Transport {
       await fetchStatus(address); // verify that it is a RobustMQ server
       const url = `http://${formatAddress(address)}/${name}?${new URLSearchParams({ matching })}`;
       const body = await fetchJson(url, { token: address.token, atMostMs: CLUSTER_RESPONSE_MS_MAX });
-      if (body !== undefined && (name === 'clients' ? name : 'answers') in body) return { missing: [], ...body };
-      throw new RuntimeError('NO_ANSWER', tooOld(formatAddress(address)));
+      if (body !== undefined && (name === 'clients' ? name : 'answers') in body) return body;
+      throw new RuntimeError('NO_ANSWER', unsupported(formatAddress(address)));
     },
     status: async () => {
       if (await overHttp()) return fetchStatus(await httpAddress(loaded));
@@ -92,8 +92,8 @@ export async function runBriefly<Of extends Operation>(
   return output as z.output<Of['output']>; // the response to this request
 }
 
-const tooOld = (address: string): string =>
-  `the server at ${address} runs an older version: restart it with this version, or run the command against another node`;
+const unsupported = (address: string): string =>
+  `the server at ${address} does not support this command: restart it with this version, or run the command against another node`;
 
 type Ask = (request: CommandRequest, timeoutMs: number) => Promise<object>;
 
@@ -109,7 +109,7 @@ async function connect(loaded: LoadedConfig): Promise<Ask> {
     const response = (await calls.ask(address, { question: 'command', input, timeoutMs }).catch((error: unknown) => {
       const why = errorMessage(error);
       const failure = error instanceof NodeCallError ? error.failure : undefined;
-      if (failure === 'unsupported') throw new NotDelivered('USAGE', tooOld(address));
+      if (failure === 'unsupported') throw new NotDelivered('USAGE', unsupported(address));
       if (failure === 'unauthenticated') throw new RuntimeError('ACCESS_DENIED', why);
       const Failure =
         failure === 'unreachable' || failure === 'starting' || 'ping' in input ? NotDelivered : RuntimeError;

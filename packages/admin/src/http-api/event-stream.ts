@@ -38,9 +38,6 @@ const KEEPALIVE_MS = 15_000;
 
 export type StreamInput = z.output<typeof StreamQuery>;
 
-/** Returns the name and the data of an event as an API version sends them. */
-export type EventFormat = <Name extends keyof StreamEvents>(name: Name, data: StreamEvents[Name]) => [string, object];
-
 /** Returns the next update of a part, or undefined if nothing has changed. */
 export type Poller<Part extends StreamPart> = () => Promise<StreamEvents[Part] | undefined>;
 
@@ -63,7 +60,6 @@ interface EventStreamsDeps {
 
 interface Stream {
   readonly response: ServerResponse;
-  readonly format: EventFormat;
   readonly id: string;
   readonly caller: Caller;
   /** When the stream was opened, or last received a pong. */
@@ -84,7 +80,7 @@ export const streamRoutes = (streams: EventStreams): Route[] => [
     isEventStream: true,
     input: StreamQuery,
     output: StreamEvents,
-    handle: (input, exchange) => streams.serve(input, exchange, (name, data) => [name, data]),
+    handle: (input, exchange) => streams.serve(input, exchange),
   }),
   defineRoute({
     name: 'acknowledgePing',
@@ -110,7 +106,7 @@ export class EventStreams {
   }
 
   /** Resolves when the stream has ended. Errors: TOO_MANY_REQUESTS. */
-  async serve(input: StreamInput, exchange: Exchange, format: EventFormat): Promise<object> {
+  async serve(input: StreamInput, exchange: Exchange): Promise<object> {
     const { caller, response } = exchange;
     const limit = this.#limitFor(caller.name);
     if (limit !== undefined)
@@ -123,7 +119,6 @@ export class EventStreams {
       id: randomUUID(),
       caller,
       response,
-      format,
       confirmedMs: this.#clock.now(),
       pingedMs: undefined,
     };
@@ -138,7 +133,7 @@ export class EventStreams {
         'x-accel-buffering': 'no', // otherwise nginx buffers the events
       });
       response.write('retry: 2000\n\n');
-      for (const error of refused) response.write(eventOf(format('failure', error.problemDetails)));
+      for (const error of refused) response.write(eventOf('failure', error.problemDetails));
       if (response.req.method !== 'HEAD') await this.#run(pollers, stream, closed.signal);
     } finally {
       this.#streams.delete(stream.id);
@@ -170,7 +165,7 @@ export class EventStreams {
     if (stream.pingedMs !== undefined) return nowMs - stream.pingedMs < PING.answerMs;
     if (nowMs - stream.confirmedMs >= PING.everyMs && this.#limitFor(stream.caller.name) !== undefined) {
       stream.pingedMs = nowMs;
-      write(eventOf(stream.format('ping', { streamId: stream.id })));
+      write(eventOf('ping', { streamId: stream.id }));
     }
     return true;
   }
@@ -202,7 +197,7 @@ export class EventStreams {
   }
 
   async #run(parts: readonly RunningSource[], stream: Stream, end: AbortSignal): Promise<void> {
-    const { response, format } = stream;
+    const { response } = stream;
     let writtenMs = this.#clock.now();
     const roleOf = watchRole(this.#clock, stream.caller.role, () => this.#deps.roleOf(response.req));
     const write = (text: string) => {
@@ -219,10 +214,10 @@ export class EventStreams {
         void one
           .poll()
           .then((data) => {
-            if (data !== undefined) write(eventOf(format(one.part, data)));
+            if (data !== undefined) write(eventOf(one.part, data));
           })
           .catch((error: unknown) => {
-            write(eventOf(format('failure', asOperationError(error).problemDetails)));
+            write(eventOf('failure', asOperationError(error).problemDetails));
           })
           .finally(() => {
             const tookMs = this.#clock.now() - nowMs;
@@ -234,7 +229,7 @@ export class EventStreams {
       }
       if (nowMs - writtenMs >= KEEPALIVE_MS && !response.writableNeedDrain) write(':\n\n');
       const role = roleOf();
-      if (role === undefined) write(eventOf(format('end', { message: 'You are logged out.' })));
+      if (role === undefined) write(eventOf('end', { message: 'You are logged out.' }));
       if (role !== stream.caller.role) return; // the browser reconnects with its new permissions
       if (!this.#checkReader(stream, write)) response.destroy();
       await pause(this.#clock, TICK_MS, end);
@@ -275,4 +270,5 @@ interface RunningSource {
 }
 
 /** Serialized JSON has no line breaks, so one `data` line is enough. */
-const eventOf = ([name, data]: [string, object]): string => `event: ${name}\ndata: ${jsonText(data)}\n\n`;
+const eventOf = <Name extends keyof StreamEvents>(name: Name, data: StreamEvents[Name]): string =>
+  `event: ${name}\ndata: ${jsonText(data)}\n\n`;

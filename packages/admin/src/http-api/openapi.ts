@@ -1,15 +1,15 @@
-// GET /openapi.json: the OpenAPI document of an API version, generated from the schemas of its routes.
+// GET /openapi.json: the OpenAPI document of the API, generated from the schemas of its routes.
 
 import * as z from 'zod';
 import { hasBody, ID_IN_QUERY } from '../api-schemas/index.js';
 import { Download } from '../operations/operation.js';
-import { type ApiVersion, defineRoute, type Route } from './route.js';
+import { type Api, defineRoute, type Route } from './route.js';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
 type Schemas = ReturnType<typeof namedSchemas>;
 
 /** Adds the route that describes all routes. */
-export function withOpenApi(api: ApiVersion, version: string): ApiVersion {
+export function withOpenApi(api: Api, version: string): Api {
   let document: { openapi: string } | undefined;
   const route = defineRoute({
     method: 'GET',
@@ -23,11 +23,11 @@ export function withOpenApi(api: ApiVersion, version: string): ApiVersion {
       return document;
     },
   });
-  const described: ApiVersion = { ...api, routes: [...api.routes, route] };
+  const described: Api = { ...api, routes: [...api.routes, route] };
   return described;
 }
 
-export function describeApi({ prefix, routes, schemas: exported, errorSchema }: ApiVersion, version: string) {
+export function describeApi({ prefix, routes, schemas: exported, errorSchema }: Api, version: string) {
   // Parameters are written inline, so their schemas need no name.
   const inline = new Set<unknown>(
     routes.filter(({ method, path }) => !hasBody(method) || path.includes('{')).map(({ input }) => input),
@@ -136,7 +136,7 @@ function describeOutput(
 }
 
 /** Names the schemas after their exports. */
-function namedSchemas(exported: ApiVersion['schemas'], inline: ReadonlySet<unknown>) {
+function namedSchemas(exported: Api['schemas'], inline: ReadonlySet<unknown>) {
   const names = z.registry<{ id: string }>();
   for (const [id, schema] of Object.entries(exported)) if (schema instanceof z.ZodType) names.add(schema, { id });
   const uri = (id: string) => `#/components/schemas/${id}`;

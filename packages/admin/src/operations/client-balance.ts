@@ -1,7 +1,7 @@
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { nodeStateOf } from '@robustmq/roles';
 
-export type BrokerClients = Pick<BrokerSummary, 'state' | 'nodeState' | 'clients'> & { readonly node: number };
+export type BrokerClients = Pick<BrokerSummary, 'nodeState' | 'clients'> & { readonly node: number };
 
 export const clientsOf = (brokers: readonly BrokerClients[]): number =>
   brokers.reduce((sum, { clients }) => sum + clients, 0);

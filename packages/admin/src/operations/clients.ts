@@ -65,7 +65,7 @@ export const listClients = defineOperation({
     const query = { matching: search, top: sortBy && CLIENT_ORDERS.toPeer[sortBy], after: decodeCursor(cursor), limit };
     if (connected !== undefined && state !== undefined && connected === (state === 'offline'))
       throw invalidField('deliveryState', `contradicts connected=${connected}`);
-    // Nodes of earlier versions filter by one state only.
+    // The query filters by one state only.
     const isAny = state !== undefined || connected === undefined;
     const states = isAny ? [state] : ClientState.options.filter((one) => connected === (one !== 'offline'));
     const results = await Promise.all(

@@ -29,11 +29,8 @@ export const reloadCluster = defineOperation({
       ...(previews.some(({ confirmWith }) => confirmWith) && { confirmWith: { confirmed: 'yes' } }),
     };
   },
-  run: async ({ confirmed }, context) => {
-    // A node of an earlier release refuses the field, so only those that ask for it get it.
-    const previews = confirmed ? (await askAll(context, { dryRun: true })).outputs : [];
-    const inputs = new Map(previews.map(({ nodeId, output }) => [nodeId, Preview.parse(output).confirmWith]));
-    const { outputs, failures } = await askAll(context, { dryRun: false, inputs });
+  run: async (input, context) => {
+    const { outputs, failures } = await askAll(context, { dryRun: false, input });
     const reloaded = outputs.map(
       ({ nodeId, output }): Item => ({ nodeId, status: 'reloaded', ...ReloadResult.parse(output) }),
     );
@@ -46,19 +43,14 @@ export const reloadCluster = defineOperation({
   audit: () => 'asked all nodes to reload their configuration', // each one records its own reload
 });
 
-/** Sends the request of the `reload` command, which nodes of earlier releases also serve. */
+/** Sends the request of the `reload` command to every node. */
 async function askAll(
   { cluster, caller }: Context<'cluster'>,
-  { dryRun, inputs }: { readonly dryRun: boolean; readonly inputs?: ReadonlyMap<number, object | undefined> },
+  { dryRun, input = {} }: { readonly dryRun: boolean; readonly input?: object },
 ) {
   const operation = `${reloadConfiguration.method} ${reloadConfiguration.path}`;
   const [{ answers, missing }, offline] = await Promise.all([
-    cluster.query(
-      'command',
-      (node) => ({ operation, input: inputs?.get(node) ?? {}, dryRun, caller }),
-      'everybody',
-      TIMEOUT_MS,
-    ),
+    cluster.query('command', { operation, input, dryRun, caller }, 'everybody', TIMEOUT_MS),
     cluster.offlineNodes(),
   ]);
   const unreachable = new Map([

@@ -76,7 +76,7 @@ export async function sumOfDeletions(
   };
 }
 
-/** `queued` is the node's own estimate, which is all that a node of an earlier version offers. */
+/** `queued` is the node's own estimate, which stands in for a count that is incomplete. */
 export async function previewSessionDeletion(
   { clientId, node, queued }: { readonly clientId: string; readonly node: number; readonly queued: number },
   cluster: PeerQueryFanOut,

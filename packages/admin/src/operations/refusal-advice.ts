@@ -1,7 +1,7 @@
 import type { RefusalCause } from '@robustmq/mqtt-broker';
 import type { BrokerEvent, Recommendation } from '../api-schemas/index.js';
 
-/** Returns the remedy for a refused CONNECT. A node of version 0.4 sends no cause. The names are quoted for a shell. */
+/** Returns the remedy for a refused CONNECT. The names are quoted for a shell. */
 export function adviceForCause(
   cause: string | undefined,
   names: { readonly client: string; readonly user: string },

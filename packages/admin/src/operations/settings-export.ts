@@ -10,8 +10,8 @@ const BrokerExport = z.object({
   text: z.string(),
   hasFile: z.boolean(),
   restartRequired: z.array(z.string()),
-  /** The settings that `reload --yes` would apply. Earlier releases omit it. */
-  unconfirmed: z.array(z.string()).optional(),
+  /** The settings that `reload --yes` would apply. */
+  unconfirmed: z.array(z.string()),
 });
 
 export const exportBrokerSettings = defineOperation({
@@ -48,9 +48,9 @@ export const exportSharedSettings = defineOperation({
     if (chosen === undefined)
       throw unavailable(
         'The cluster has no stored configuration, and no broker has reported its settings.',
-        'Start a broker of this release.',
+        'Start a broker.',
       );
-    const { node: nodeId, text, restartRequired, unconfirmed = [] } = chosen;
+    const { node: nodeId, text, restartRequired, unconfirmed } = chosen;
     const warnings = [
       ...brokers.flatMap((one) => (one.hasFile && one.text !== text ? `Node ${one.node} has other settings.` : [])),
       ...[...missing, ...answers.filter(({ output }) => !output)].map(

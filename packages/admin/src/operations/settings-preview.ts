@@ -1,6 +1,5 @@
 // Asks every broker about a change of the stored configuration, and words their answers.
 
-import { isDeepStrictEqual } from 'node:util';
 import { clusterChanges, type SharedFile, secretAdvice } from '@robustmq/node-runtime';
 import { assessChanges, type Risk } from '@robustmq/node-runtime/internal';
 import { describeByNode } from '@robustmq/roles';
@@ -52,11 +51,7 @@ export async function previewSettings(
     throw unavailable(
       ['Nothing was changed, because no broker is running that could validate the file.', ...differences].join('\n'),
     );
-  const ofSame = ({ changes }: Comparison) =>
-    compared.find((other) => other.assessment && isDeepStrictEqual(other.changes, changes))?.assessment;
-  const assessments = compared.map(
-    (one) => one.assessment ?? ofSame(one) ?? (current && ofFiles?.assessment) ?? assessBlindly(one),
-  );
+  const assessments = compared.flatMap(({ assessment }) => assessment ?? []);
   const hasCounted = silent.length === 0 && verdicts.some((one) => one.hasCounted);
   const withheld = verdicts.flatMap(({ node, withheldBridges }) =>
     Object.entries(withheldBridges).map(([name, why]) => ({ node, name, why })),
@@ -120,13 +115,6 @@ function compareFiles(current: SharedFile | undefined, file: SharedFile): Compar
   return { node: 0, changes: clusterChanges(before, after), assessment: assessChanges(before, after, file.secrets) };
 }
 
-/** A broker of 0.8.0 only lists how its own file differs, so whatever the new file replaces counts as a risk. */
-const assessBlindly = ({ changes }: Comparison): Assessment => ({
-  notable: changes.map(({ key }) => key),
-  risks: changes.flatMap(({ type, key }) => (type === 'added' ? [] : { risk: 'unknown', key })),
-  kept: [],
-});
-
 const REASONS: Readonly<Record<string, string>> = {
   tightens: 'it lowers or tightens',
   deletes: 'messages may be deleted by',
@@ -164,7 +152,7 @@ async function askBrokers(file: File, isRemedy: boolean, { cluster, caller }: Co
   if (!isRemedy && silent.length > 0)
     throw unavailable(
       `Nothing was changed, because every broker must validate the file. ${silent.map(({ node, reason }) => `Node ${node} did not: ${reason}.`).join(' ')}`,
-      'Upgrade a broker of an earlier release, and stop one that does not respond.',
+      'Stop a broker that does not respond.',
     );
   const verdicts = answers.map(({ node, output }): Verdict => ({ node, ...CandidateVerdict.parse(output) }));
   return { verdicts, silent };

@@ -28,8 +28,7 @@ const combine = (one: ShareGroup, other: ShareGroup): ShareGroup => ({
   resendingDeadLetters: one.resendingDeadLetters || other.resendingDeadLetters,
   acknowledgedPerSecond: (one.acknowledgedPerSecond ?? 0) + (other.acknowledgedPerSecond ?? 0),
   deadLetters: (one.deadLetters ?? 0) + (other.deadLetters ?? 0),
-  // An earlier release counts none.
-  deadLettersIncomplete: (one.deadLettersIncomplete ?? true) || (other.deadLettersIncomplete ?? true),
+  deadLettersIncomplete: one.deadLettersIncomplete || other.deadLettersIncomplete,
   warnings: [...new Set([...(one.warnings ?? []), ...(other.warnings ?? [])])],
 });
 
@@ -56,7 +55,7 @@ function markedIfUnreported(group: ShareGroup): ShareGroup {
   return { ...group, backlogIsEstimated: true, warnings: [...(group.warnings ?? []), warning] };
 }
 
-/** Returns the node that dispatches the queues. There is none during a failover, or while a node runs release 0.5. */
+/** Returns the node that dispatches the queues. There is none during a failover. */
 export async function findCoordinator(cluster: PeerQueryFanOut) {
   return (await askForCoordinator(cluster)).coordinator;
 }

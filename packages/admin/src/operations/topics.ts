@@ -159,7 +159,7 @@ export function mergeRows(rows: readonly Row[]): Row[] {
 
 /**
  * Estimates the number of distinct topics across nodes. Each node sends a sample of topic hashes, which shows on how
- * many nodes the average topic occurs. Earlier versions send no sample, and then the largest count is used.
+ * many nodes the average topic occurs. If the query asks for no samples, the largest count is used.
  */
 function mergeTopicCounts(
   nodes: readonly { readonly count: number; readonly sample?: readonly number[] | undefined }[],

@@ -13,7 +13,7 @@ import { fromPeerPayload } from './payloads.js';
 import { TRACE_DIRECTIONS } from './peer-names.js';
 
 /** The outcomes in an entry such as "for pump (got), valve (away)", by the name that nodes exchange. */
-export const OUTCOME_NAMES: ReadonlyMap<string, string> = new Map([
+const OUTCOME_NAMES: ReadonlyMap<string, string> = new Map([
   ['got', 'delivered'],
   ['behind', 'queued'],
   ['away', 'queued: offline'],
@@ -26,8 +26,8 @@ export const OUTCOME_NAMES: ReadonlyMap<string, string> = new Map([
   ['nobody', 'dropped: no member connected'],
 ]);
 
-export const renameOutcomes = (message: string, names: ReadonlyMap<string, string>): string =>
-  message.replace(/(?<= \()[\w: ]+(?=\)(?:, |$))/gs, (name) => names.get(name) ?? name);
+const renameOutcomes = (message: string): string =>
+  message.replace(/(?<= \()[\w: ]+(?=\)(?:, |$))/gs, (name) => OUTCOME_NAMES.get(name) ?? name);
 
 const traceId = z.string().describe('The `id` of the trace.');
 
@@ -179,7 +179,7 @@ export const listTraceEntries = defineOperation({
         nodeId: first.node,
         direction: TRACE_DIRECTIONS.toApi[entry.way],
         clientId: entry.client,
-        message: entry.way === 'broker' ? renameOutcomes(entry.say, OUTCOME_NAMES) : entry.say,
+        message: entry.way === 'broker' ? renameOutcomes(entry.say) : entry.say,
         topic: entry.topic,
         payload: entry.payload && fromPeerPayload(entry.payload),
       });

@@ -25,7 +25,7 @@ import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-qu
 const SKIP_MS = 5_000;
 /**
  * If a query completes within this time, the nodes that failed it are not skipped, because they caused no delay. For
- * example, a node of an earlier version may reject the query immediately.
+ * example, a node that is starting may reject the query immediately.
  */
 const SHORT_TIMEOUT_MS = 500;
 

@@ -101,7 +101,7 @@ export function closesConnections(before: Buffer, after: Buffer): boolean {
   return fields.keepConnections !== true && passwordIdOf(fields) !== passwordIdOf(fieldsOf(before));
 }
 
-export const DERIVED_ID_PREFIX = 'hash:';
+const DERIVED_ID_PREFIX = 'hash:';
 
 function passwordIdOf({ passwordId, hash }: Fields): string {
   if (typeof passwordId === 'string') return passwordId;

@@ -226,7 +226,7 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
       cause: error,
     });
   });
-  if (status && 'code' in status && status.code === 'LOGIN_NEEDED') {
+  if (status && 'status' in status && status.status === 401) {
     // The setting `http.open` lists the routes that need no login.
     const error = new RuntimeError(
       'NO_ANSWER',
