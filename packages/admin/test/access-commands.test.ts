@@ -61,14 +61,14 @@ describe('users', () => {
     expect(remarks.at(-1)).toMatch(/^no users/);
     expect(await type(['users', 'add', 'ann'], 'secret\n')).toEqual(['user ann saved on all nodes']);
     expect(remarks.at(-1)).toMatch(/^warning: this is the first user/);
-    expect(await type(['users', 'list'])).toEqual(['ann']);
+    expect(await type(['users', 'list'])).toEqual(['USER  ROLE  SCRAM-SHA-256', 'ann   -     enabled']);
     const ann = { username: 'ann', password: 'secret' };
     expect(await connectUntil(ReasonCode.badUserNameOrPassword, { ...ann, password: 'x' })).toBe(0x86);
     expect(await connectUntil(0, ann)).toBe(0);
-    expect(await type(['users', 'remove', 'ann'])).toEqual([
+    expect(await type(['users', 'delete', 'ann'])).toEqual([
       'user ann removed; its connections are closed on all nodes',
     ]);
-    expect(await type(['users', 'remove', 'ann'])).toEqual(['user "ann" not found']);
+    expect(await type(['users', 'delete', 'ann'])).toEqual(['user "ann" not found']);
     expect(exitCode).toBe(1);
     expect(await type(['users', 'list'])).toEqual([]);
   });
@@ -79,8 +79,8 @@ describe('users', () => {
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"SCRAM-SHA-256\$15000:/);
     await type(['users', 'add', 'bob', '--without-scram'], 'secret\n');
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"none",/);
-    expect(await type(['users', 'list'])).toEqual(['bob (without SCRAM-SHA-256)']);
-    await type(['users', 'remove', 'bob']);
+    expect(await type(['users', 'list'])).toEqual(['USER  ROLE  SCRAM-SHA-256', 'bob   -     disabled']);
+    await type(['users', 'delete', 'bob']);
   });
 
   it('are not added without a password', async () => {
@@ -94,23 +94,24 @@ describe('users', () => {
   });
 });
 
-describe('acl', () => {
+describe('acls', () => {
   it('rules are set, listed in order and removed', async () => {
-    expect(await type(['acl', 'set', '20-rest', 'deny all #'])).toEqual(['20-rest: 1 rule applied on all nodes']);
+    expect(await type(['acls', 'add', '20-rest', 'deny all #'])).toEqual(['20-rest: 1 rule applied on all nodes']);
     expect(remarks.at(-1)).toMatch(/^warning: the first rule changes the default/);
-    expect(await type(['acl', 'set', '10-open', 'allow all open/#', 'allow subscribe x/#'])).toEqual([
+    expect(await type(['acls', 'add', '10-open', 'allow all open/#', 'allow subscribe x/#'])).toEqual([
       '10-open: 2 rules applied on all nodes',
     ]);
-    expect(await type(['acl', 'list'])).toEqual([
-      '10-open: allow all open/#',
-      '10-open: allow subscribe x/#',
-      '20-rest: deny all #',
+    expect(await type(['acls', 'list'])).toEqual([
+      'SET      RULE',
+      '10-open  allow all open/#',
+      '10-open  allow subscribe x/#',
+      '20-rest  deny all #',
     ]);
-    expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set 10-open removed']);
-    expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set "10-open" not found']);
+    expect(await type(['acls', 'delete', '10-open'])).toEqual(['rule set 10-open removed']);
+    expect(await type(['acls', 'delete', '10-open'])).toEqual(['rule set "10-open" not found']);
     expect(exitCode).toBe(1);
-    await expect(type(['acl', 'set', '30', 'allow everything'])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
-    expect(await type(['acl', 'remove', '20-rest'])).toEqual(['rule set 20-rest removed']);
+    await expect(type(['acls', 'add', '30', 'allow everything'])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+    expect(await type(['acls', 'delete', '20-rest'])).toEqual(['rule set 20-rest removed']);
     expect([exitCode, remarks.at(-1)]).toEqual([0, expect.stringMatching(/^warning: removing the last rule/)]);
   });
 });
@@ -124,13 +125,14 @@ describe('bans', () => {
     const [line] = await type(['bans', 'add', 'address', '10.0.0.0/8', '--for', '12h']);
     expect(line).toMatch(/^address 10\.0\.0\.0\/8 is banned until 20\d\d-.*Z, on all nodes/);
     expect(await type(['bans', 'list'])).toEqual([
-      expect.stringMatching(/^address 10\.0\.0\.0\/8 is banned until .*: banned by an operator$/),
-      'client bad is banned permanently: spam',
+      'KIND     VALUE       EXPIRES               REASON',
+      expect.stringMatching(/^address {2}10\.0\.0\.0\/8 {2}20\d\d-\S+Z {2}banned by an operator$/),
+      'client   bad         never                 spam',
     ]);
-    expect(await type(['bans', 'remove', 'client', 'bad'])).toEqual(['client bad may connect again']);
-    expect(await type(['bans', 'remove', 'client', 'bad'])).toEqual(['client bad is not banned']);
+    expect(await type(['bans', 'delete', 'client', 'bad'])).toEqual(['client bad may connect again']);
+    expect(await type(['bans', 'delete', 'client', 'bad'])).toEqual(['client bad is not banned']);
     expect(exitCode).toBe(1);
-    expect(await type(['bans', 'remove', 'address', '10.0.0.0/8'])).toEqual(['address 10.0.0.0/8 may connect again']);
+    expect(await type(['bans', 'delete', 'address', '10.0.0.0/8'])).toEqual(['address 10.0.0.0/8 may connect again']);
     expect(await connectUntil(0, { clientId: 'bad' })).toBe(0);
   });
 
@@ -185,7 +187,7 @@ describe('generated passwords', () => {
     expect(await connectUntil(0, fan)).toBe(0);
     await (await prepare(['fan-1'])).run('--existing', 'replace');
     expect(await connectUntil(0x86, fan)).toBe(0x86);
-    expect(await type(['users', 'list'])).toContainEqual(expect.stringContaining('fan-1 (role view)'));
+    expect(await type(['users', 'list'])).toContainEqual(expect.stringMatching(/^fan-1 +view /));
   });
 
   const names = Array.from({ length: 1002 }, (_, i) => `pump-${i}`);

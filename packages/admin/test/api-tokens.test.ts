@@ -29,10 +29,10 @@ const statusOf = async (token: string, path = '/api/v2/bridges') => (await send(
 
 it('grants its role on every node and route, until it is revoked', async () => {
   const token = await create('grafana/ü', 'view');
-  const paths = ['/api/v2/bridges', '/api/v1/bridges', '/metrics', '/api/v2/api-tokens'];
-  expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([200, 200, 200, 403]);
+  const paths = ['/api/v2/bridges', '/metrics', '/api/v2/api-tokens'];
+  expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([200, 200, 403]);
   await api.call(revokeToken, { id: 'grafana/ü' });
-  expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([401, 401, 401, 401]);
+  expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([401, 401, 401]);
   expect(await api.call(revokeToken, { id: 'grafana/ü' })).toMatchObject({ status: 404 });
 });
 
@@ -69,7 +69,7 @@ it('is audited under its name', async () => {
 });
 
 it('ends an open event stream when it is revoked, without waiting for a timer', async () => {
-  const stream = await send(await create('stream', 'view'), '/api/v1/live?of=overview');
+  const stream = await send(await create('stream', 'view'), '/api/v2/events/stream?include=overview');
   await api.call(revokeToken, { id: 'stream' });
   expect(await stream.text()).toContain('retry:');
 });

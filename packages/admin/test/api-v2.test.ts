@@ -1,4 +1,4 @@
-// What /api/v2 adds to the operations. The tests of /api/v1 cover their effects.
+// What /api/v2 adds to the operations. The dashboard-*.test.ts files cover their effects.
 
 import { request } from 'node:http';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
@@ -27,7 +27,7 @@ afterAll(() => api[Symbol.asyncDispose]());
 
 const get = async (path: string, input: object = {}) => (await api.call({ method: 'GET', path }, input)).body;
 const raw = (path: string, init: RequestInit = {}) =>
-  fetch(api.url(`/../v2${path}`), {
+  fetch(api.url(path), {
     ...init,
     headers: { cookie: api.cookie ?? '', 'content-type': 'application/json' },
   });
@@ -84,22 +84,32 @@ it('has no pattern with an octal escape, a Unicode property or a lookaround, whi
   expect(patterns?.filter((pattern) => /\\[0p]|\(\?<?[=!]/.test(pattern))).toEqual([]);
 });
 
-it('does not apply a POST to /api/v1 with dryRun in its query', async () => {
-  const { body } = await api.ask('/rules?dryRun=true', { body: { name: 'closed', rules: ['deny all #'] } });
-  expect(body).toMatchObject({ status: 400, fields: [{ field: 'dryRun' }] });
+it.each(['GET /clients', 'POST /login', 'DELETE /client?id=plain&session=true'])(
+  'refuses %s under /api/v1, and names /api/v2',
+  async (line) => {
+    const [method = '', path] = line.split(' ');
+    const { status, body } = await api.ask(`/../v1${path}`, { method });
+    expect([status, body.code, body.hint]).toEqual([404, 'ROUTE_NOT_FOUND', expect.stringContaining('/api/v2')]);
+    expect(await get('/clients/plain')).toMatchObject({ connected: true });
+  },
+);
+
+it('does not apply a POST with dryRun in its body', async () => {
+  const { body } = await api.ask('/authorization/rules', {
+    body: { name: 'closed', rules: ['deny all #'], dryRun: true },
+  });
+  expect(body).toMatchObject({ status: 400, errors: [{ field: 'dryRun' }] });
   expect((await get('/authorization/rules')).items).toEqual([]);
 });
 
-it.each(['application/json', 'application/x-www-form-urlencoded'])(
-  'does not apply a DELETE to /api/v1 with dryRun in a body of the type %s',
-  async (type) => {
-    const init = { method: 'DELETE', headers: { cookie: api.cookie ?? '', 'content-type': type } };
-    const response = await fetch(api.url('/client?id=plain&session=true'), { ...init, body: '{"dryRun": true}' });
-    expect(await response.json()).toMatchObject({ status: 400, fields: [{ field: 'dryRun' }] });
-    expect(await get('/clients/plain')).toMatchObject({ connected: true });
-    expect((await fetch(api.url('/rules?name=none'), { ...init, body: '{"dryRun": false}' })).status).toBe(200);
-  },
-);
+it.each([
+  ['application/json', 400],
+  ['application/x-www-form-urlencoded', 415],
+])('does not apply a DELETE with dryRun in a body of the type %s', async (type, status) => {
+  const init = { method: 'DELETE', headers: { cookie: api.cookie ?? '', 'content-type': type } };
+  expect((await fetch(api.url('/sessions/plain'), { ...init, body: '{"dryRun": true}' })).status).toBe(status);
+  expect(await get('/clients/plain')).toMatchObject({ connected: true });
+});
 
 it('pages through the clients, subscriptions and events of all nodes', async () => {
   const sorted = IDS.toSorted();
@@ -231,15 +241,14 @@ it('audits every publish, and keeps these entries from evicting other changes', 
   expect((await get('/audit', { includePublishes: false })).items).toEqual(changes);
 });
 
-it.each([
-  '/v2/sessions/$bridge%2Fcloud',
-  '/v2/sessions/$bridge%2Fcloud?dryRun=true',
-  '/v1/client?id=$bridge/cloud&session=true',
-])('DELETE %s requires the role admin, as discarding the queue of a bridge does', async (path) => {
-  const { body } = await api.call({ method: 'POST', path: '/api-tokens' }, { name: path, role: 'operate' });
-  const headers = { authorization: `Bearer ${body.token}` };
-  expect((await fetch(api.url(`/..${path}`), { method: 'DELETE', headers })).status).toBe(403);
-});
+it.each(['/sessions/$bridge%2Fcloud', '/sessions/$bridge%2Fcloud?dryRun=true', '/sessions/-?clientId=$bridge/cloud'])(
+  'DELETE %s requires the role admin, as discarding the queue of a bridge does',
+  async (path) => {
+    const { body } = await api.call({ method: 'POST', path: '/api-tokens' }, { name: path, role: 'operate' });
+    const headers = { authorization: `Bearer ${body.token}` };
+    expect((await fetch(api.url(path), { method: 'DELETE', headers })).status).toBe(403);
+  },
+);
 
 it('warns that a ban does not apply to a bridge', async () => {
   const { body } = await api.call({ method: 'POST', path: '/bans' }, { kind: 'client', value: '$bridge/cloud' });
@@ -255,9 +264,7 @@ it('refuses a path to which a proxy may have decoded the id of another item', as
   const headers = { host: 'localhost', connection: 'close', cookie: api.cookie };
   const statusOf = (path: string) =>
     new Promise((resolve) =>
-      request(api.url(`/../v2${path}`), { method: 'DELETE', headers }, (response) =>
-        resolve(response.resume().statusCode),
-      ).end(),
+      request(api.url(path), { method: 'DELETE', headers }, (response) => resolve(response.resume().statusCode)).end(),
     );
   expect([await statusOf('/users/ann'), await statusOf('/bans/client/pump')]).toEqual([400, 400]);
   expect([await statusOf('/users/-?username=ann'), await statusOf('/users/bob')]).toEqual([200, 200]);

@@ -9,19 +9,28 @@ it('the bridges of all nodes form one list, each with its problem', async () => 
   await api.logIn();
   expect((await api.ask('/bridges')).body).toEqual({
     items: [
-      { name: 'cloud', node: 2, state: 'connected', behindMs: 0, refused: 0 },
-      { ...erp, node: 1 },
+      { name: 'cloud', nodeId: 2, status: 'connected', oldestQueuedMessageAgeMs: 0, rejectedMessagesSinceStart: 0 },
+      {
+        name: 'erp',
+        nodeId: 1,
+        status: 'rejectedByTarget',
+        retryInMs: 5000,
+        lastError: 'status 404',
+        oldestQueuedMessageAgeMs: 70_000,
+        rejectedMessagesSinceStart: 3,
+      },
     ],
-    missing: [],
+    orphanedQueues: [],
+    unreachableNodes: [],
   });
 });
 
 it('a retry or resend for a bridge that no node runs is rejected', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
-  for (const path of ['/bridge/retry', '/bridge/resend'])
-    expect(await api.ask(path, { method: 'POST', body: { name: 'erp' } })).toMatchObject({
-      status: 400,
+  for (const path of ['/bridges/erp/retry', '/bridges/erp/resend'])
+    expect(await api.ask(path, { body: {} })).toMatchObject({
+      status: 404,
       body: { detail: 'Bridge "erp" is not running; running: none.' },
     });
 });

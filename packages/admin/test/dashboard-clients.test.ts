@@ -23,30 +23,39 @@ it('the clients of all nodes form one list with their states, and any node can d
   const { body } = await api.ask('/clients');
   expect(body).toMatchObject({
     total: 3,
-    missing: [],
-    items: [{ id: odd, node: 1 }, { id: 'hub', node: 2 }, { id: 'logger' }],
+    unreachableNodes: [],
+    items: [{ clientId: odd, sessionNodeId: 1 }, { clientId: 'hub', sessionNodeId: 2 }, { clientId: 'logger' }],
   });
-  expect((await api.ask('/clients?limit=1')).body).toMatchObject({ total: 3, next: odd, items: [{ id: odd }] });
-  const behind = await api.ask(`/clients?${new URLSearchParams({ limit: '1', after: odd })}`);
-  expect(behind.body.items).toMatchObject([{ id: 'hub' }]);
-  expect((await api.ask('/clients?state=away')).body.items).toMatchObject([{ id: 'logger', say: 'offline' }]);
-  expect((await api.ask('/clients?state=asleep&limit=0')).body.fields).toHaveLength(2);
+  const first = (await api.ask('/clients?limit=1')).body;
+  expect(first).toMatchObject({ total: 3, items: [{ clientId: odd }] });
+  const behind = await api.ask(`/clients?${new URLSearchParams({ limit: '1', cursor: first.nextCursor })}`);
+  expect(behind.body.items).toMatchObject([{ clientId: 'hub' }]);
+  expect((await api.ask('/clients?deliveryState=offline')).body.items).toMatchObject([
+    { clientId: 'logger', connected: false },
+  ]);
+  expect((await api.ask('/clients?deliveryState=asleep&limit=0')).body.errors).toHaveLength(2);
 
-  const one = await api.ask('/client?id=hub');
-  expect(one.body).toMatchObject({ node: 2, sessionEndsS: 3600, subscriptions: [{ filter: 'garden/#', qos: 1 }] });
-  expect(one.body.events).toMatchObject([{ kind: 'connected', say: expect.stringMatching(/^hub connected from /) }]);
+  const one = await api.ask('/clients/hub');
+  expect(one.body).toMatchObject({
+    sessionNodeId: 2,
+    sessionExpirySeconds: 3600,
+    subscriptions: [{ topicFilter: 'garden/#', qos: 1 }],
+  });
+  expect(one.body.recentEvents).toMatchObject([
+    { type: 'connected', message: expect.stringMatching(/^hub connected from /) },
+  ]);
 
-  const remove = (query: string) => api.ask(`/client?${query}`, { method: 'DELETE' });
-  expect((await remove('id=hub')).body.say).toBe('hub is disconnected. It can reconnect after 3 seconds.');
+  const remove = (path: string) => api.ask(path, { method: 'DELETE' });
+  expect((await remove('/clients/hub')).body.message).toBe('hub is disconnected. It can reconnect after 3 seconds.');
   await there?.idle();
-  expect((await api.ask('/client?id=hub')).body.state).toBe('away');
-  expect((await remove('id=hub&session=true')).body.say).toMatch(
+  expect((await api.ask('/clients/hub')).body.deliveryState).toBe('offline');
+  expect((await remove('/sessions/hub')).body.message).toMatch(
     /^hub was offline\. Its session and queued messages are deleted/,
   );
   await there?.idle();
-  expect(await api.ask('/client?id=hub')).toMatchObject({ status: 404, body: { code: 'NO_CLIENT' } });
-  expect((await remove('id=hub')).status).toBe(404);
-  expect((await remove('session=true')).status).toBe(400);
+  expect(await api.ask('/clients/hub')).toMatchObject({ status: 404, body: { code: 'CLIENT_NOT_FOUND' } });
+  expect((await remove('/clients/hub')).status).toBe(404);
+  expect((await remove('/sessions')).status).toBe(400);
 });
 
 it('the events of all nodes are listed, newest first', async () => {
@@ -60,20 +69,20 @@ it('the events of all nodes are listed, newest first', async () => {
     client.publish({ topicName: 'x/y', payload: '' });
     await broker.idle();
   }
-  const { items } = (await api.ask('/events?kind=refused')).body;
-  expect(items.map(({ say }: { say: string }) => say).sort()).toEqual([
+  const { items } = (await api.ask('/events?type=refused')).body;
+  expect(items.map(({ message }: { message: string }) => message).sort()).toEqual([
     'c0 may not publish to x/y: an access rule denies x/#.',
     'c1 may not publish to x/y: an access rule denies x/#.',
   ]);
-  expect((await api.ask('/events?client=c1')).body.items).toHaveLength(2);
-  expect((await api.ask('/events?kind=lost')).status).toBe(400);
-  for await (const [name, data] of api.live('of=events')) {
+  expect((await api.ask('/events?clientId=c1')).body.items).toHaveLength(2);
+  expect((await api.ask('/events?type=lost')).status).toBe(400);
+  for await (const [name, data] of api.live('include=events')) {
     expect([name, data.items.length]).toEqual(['events', 4]);
     break;
   }
 });
 
-it('the "why" route names a plug-in that refuses, and its error', async () => {
+it('the diagnosis names a plug-in that refuses, and its error', async () => {
   await using api = await DashboardFixture.start({ nodes: 1 });
   await api.logIn();
   const [node] = api.brokers;
@@ -83,72 +92,80 @@ it('the "why" route names a plug-in that refuses, and its error', async () => {
       done(topic === 'bad' ? new Error('not JSON') : undefined);
     aedes.authorizeForward = () => null;
   });
-  const why = async (does: string, topic: string) =>
-    (await api.ask('/why', { body: { client: 'esp', does, topic } })).body;
+  const why = (action: string, topic: string) => api.why({ clientId: 'esp', action, topic });
   const client = await node?.connect({ clientId: 'esp' });
   await client?.subscribe('good');
-  await api.ask('/topics'); // starts counting messages
+  await api.ask('/topic-tree'); // starts counting messages
   for (const topicName of ['bad', 'good']) client?.publish({ topicName, payload: '' });
   await node?.idle();
   expect(await why('publish', 'bad')).toMatchObject({
-    say: 'A message from esp to bad was refused by plug-in ./json.mjs: authorizePublish refused it: not JSON.',
-    steps: [{ outcome: 'yes' }, { outcome: 'no', what: 'Plug-ins' }],
+    message: 'A message from esp to bad was refused by plug-in ./json.mjs: authorizePublish refused it: not JSON.',
+    checks: [{ result: 'passed' }, { result: 'failed', name: 'Plug-ins' }],
   });
-  expect((await why('publish', 'good')).say).toBe('esp may publish to good, unless plug-in ./json.mjs refuses it.');
-  expect((await why('get', 'good')).say).toMatch(/^A message to good was withheld from esp by plug-in \.\/json\.mjs/);
+  expect((await why('publish', 'good')).message).toBe('esp may publish to good, unless plug-in ./json.mjs refuses it.');
+  expect((await why('receive', 'good')).message).toMatch(
+    /^A message to good was withheld from esp by plug-in \.\/json\.mjs/,
+  );
 });
 
-it('the "why" route names the reason and a remedy', async () => {
+it('the diagnosis names the reason and a remedy', async () => {
   await using api = await DashboardFixture.start({
     nodes: 2,
     broker: { auth: { acl: { rules: ['deny publish x/#', 'deny subscribe secret/#', 'allow all #'] } } },
   });
   await api.logIn();
   const [here, there] = api.brokers;
-  const why = async (body: object) => (await api.ask('/why', { body })).body;
   const hub = await there?.connect({ clientId: 'hub', ...KEPT });
   await hub?.subscribe('garden/valve', { qos: 1 });
   const sensor = await here?.connect({ clientId: 'sensor' });
-  await api.ask('/topics');
+  await api.ask('/topic-tree');
   sensor?.publish({ topicName: 'garden/valve', payload: 'open' });
   await here?.idle();
 
-  expect((await why({ client: 'hub', does: 'get', topic: 'garden/valve' })).say).toBe(
+  expect((await api.why({ clientId: 'hub', action: 'receive', topic: 'garden/valve' })).message).toBe(
     'hub receives the messages published to garden/valve.',
   );
-  expect(await why({ client: 'hub', does: 'get', topic: 'secret/door' })).toMatchObject({
-    say: 'hub has no subscription to secret/door, and is not allowed to subscribe.',
-    steps: [{ what: 'Subscriptions' }, { outcome: 'no', what: 'Access rules' }],
+  expect(await api.why({ clientId: 'hub', action: 'receive', topic: 'secret/door' })).toMatchObject({
+    message: 'hub has no subscription to secret/door, and is not allowed to subscribe.',
+    checks: [{ name: 'Subscriptions' }, { result: 'failed', name: 'Access rules' }],
   });
-  const misspelt = await why({ client: 'hub', does: 'get', topic: 'garden/valv' });
-  expect(misspelt.say).toBe('hub has no subscription to garden/valv; it has garden/valve.');
-  expect((await why({ does: 'get', topic: 'garden/valv' })).say).toBe(
+  const misspelt = await api.why({ clientId: 'hub', action: 'receive', topic: 'garden/valv' });
+  expect(misspelt.message).toBe('hub has no subscription to garden/valv; it has garden/valve.');
+  expect((await api.why({ action: 'receive', topic: 'garden/valv' })).message).toBe(
     'No client is subscribed to garden/valv; 1 client has garden/valve.',
   );
   hub?.disconnect();
   await there?.idle();
-  const away = await why({ client: 'hub', does: 'get', topic: 'garden/valve' });
+  const away = await api.why({ clientId: 'hub', action: 'receive', topic: 'garden/valve' });
   expect(away).toMatchObject({
-    say: 'Delivery to hub is delayed: it is offline.',
-    steps: [{ outcome: 'yes' }, { outcome: 'waits' }],
+    message: 'Delivery to hub is delayed: it is offline.',
+    checks: [{ result: 'passed' }, { result: 'pending' }],
   });
-  expect(away.happened[0]).toMatchObject({ kind: 'left' });
+  expect(away.recentEvents[0]).toMatchObject({ type: 'disconnected' });
 
-  const denied = await why({ client: 'sensor', does: 'publish', topic: 'x/y' });
+  const denied = await api.why({ clientId: 'sensor', action: 'publish', topic: 'x/y' });
   expect(denied).toMatchObject({
-    say: 'sensor may not publish to x/y.',
-    steps: [
-      { outcome: 'no', what: 'Access rules', say: 'An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.' },
+    message: 'sensor may not publish to x/y.',
+    checks: [
+      {
+        result: 'failed',
+        name: 'Access rules',
+        message: 'An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.',
+      },
     ],
   });
-  expect(denied.todo).toEqual([{ say: expect.stringMatching(/^Change rule 1 of mqtt\.acl\.rules/) }]);
-  expect((await why({ client: 'sensor', does: 'subscribe', topic: 'x/y' })).say).toBe('sensor may subscribe to x/y.');
-  expect((await why({ client: 'sensor', does: 'connect' })).say).toBe('sensor is connected.');
-  expect((await why({ client: 'ghost', does: 'connect' })).say).toMatch(/^The events show no rejection of ghost/);
-  expect((await why({ client: 'ghost', does: 'get', topic: 'a' })).say).toMatch(/^ghost is not connected/);
-  expect((await api.ask('/why', { body: { does: 'get' } })).body.fields).toEqual([
-    { field: 'topic', say: 'the topic is required' },
-  ]);
+  expect(denied.recommendations).toEqual([{ message: expect.stringMatching(/^Change rule 1 of mqtt\.acl\.rules/) }]);
+  expect((await api.why({ clientId: 'sensor', action: 'subscribe', topic: 'x/y' })).message).toBe(
+    'sensor may subscribe to x/y.',
+  );
+  expect((await api.why({ clientId: 'sensor', action: 'connect' })).message).toBe('sensor is connected.');
+  expect((await api.why({ clientId: 'ghost', action: 'connect' })).message).toMatch(
+    /^The events show no rejection of ghost/,
+  );
+  expect((await api.why({ clientId: 'ghost', action: 'receive', topic: 'a' })).message).toMatch(
+    /^ghost is not connected/,
+  );
+  expect((await api.why({ action: 'receive' })).errors).toEqual([{ field: 'topic', message: 'the topic is required' }]);
   const { body: diagnosis } = await api.call(getDiagnosis, { action: 'publish', clientId: 'sensor', topic: 'x/y' });
   expect(formatDiagnosis(diagnosis).slice(0, 4)).toEqual([
     'sensor may not publish to x/y.',
@@ -218,14 +235,13 @@ it('"why" warns that new rules will delete the queue of an offline client', asyn
   });
 });
 
-it('the "why" route reports a topic without publishers only after the nodes have counted for a while', async () => {
+it('the diagnosis reports a topic without publishers only after the nodes have counted for a while', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const hub = await api.broker.connect({ clientId: 'hub' });
   await hub.subscribe('garden/#');
   const sensor = await api.broker.connect({ clientId: 'sensor' });
-  const why = async (topic: string) =>
-    (await api.ask('/why', { body: { client: 'hub', does: 'get', topic } })).body.say;
+  const why = async (topic: string) => (await api.why({ clientId: 'hub', action: 'receive', topic })).message;
   const timer = api.broker.clock.setTimer(1_000, () => sensor.publish({ topicName: 'garden/valve', payload: 'open' }));
   expect(await api.whileTimePasses(why('garden/valve'))).toBe('hub receives the messages published to garden/valve.');
   timer.cancel();
@@ -235,7 +251,7 @@ it('the "why" route reports a topic without publishers only after the nodes have
   );
 });
 
-it('a client that loses messages is a problem on the overview, and the "why" route names the reason', async () => {
+it('a client that loses messages is a problem on the overview, and the diagnosis names the reason', async () => {
   await using api = await DashboardFixture.start({ nodes: 2, set: [`data_path=${tmpdir()}`] });
   await api.logIn();
   const there = api.brokers[1];
@@ -245,19 +261,19 @@ it('a client that loses messages is a problem on the overview, and the "why" rou
   for (let i = 0; i < 3; i++) sensor?.publish({ topicName: 'garden/valve', payload: 'larger than that' });
   await there?.idle();
   const { body } = await api.ask('/overview');
-  expect(body.problems).toMatchObject([
-    { client: 'narrow', grave: false, say: 'Messages for narrow are being dropped' },
+  expect(body.alarms).toMatchObject([
+    { clientId: 'narrow', severity: 'warning', message: 'Messages for narrow are being dropped' },
   ]);
-  expect(body.nodes[0].diskUsed).toBeGreaterThan(0);
-  const why = await api.whileTimePasses(
-    api.ask('/why', { body: { client: 'narrow', does: 'get', topic: 'garden/#' } }),
-  );
-  expect(why.body.happened).toMatchObject([{ kind: 'dropped', count: 3, topic: 'garden/valve' }]);
+  expect(body.nodes[0].fullestDiskUsageRatio).toBeGreaterThan(0);
+  const why = await api.whileTimePasses(api.why({ clientId: 'narrow', action: 'receive', topic: 'garden/#' }));
+  expect(why.recentEvents).toMatchObject([{ type: 'dropped', occurrences: 3, topic: 'garden/valve' }]);
   sensor?.publish({ topicName: 'garden/valve', payload: 'larger than that' });
   await there?.idle();
-  const now = (await api.ask('/why', { body: { client: 'narrow', does: 'get', topic: 'garden/valve' } })).body;
-  expect(now.say).toBe('narrow does not receive garden/valve: the message exceeds its maximum packet size.');
-  expect((await api.ask('/flow')).body.receivers).toMatchObject([{ client: 'narrow', state: 'losing' }]);
+  const now = await api.why({ clientId: 'narrow', action: 'receive', topic: 'garden/valve' });
+  expect(now.message).toBe('narrow does not receive garden/valve: the message exceeds its maximum packet size.');
+  expect((await api.ask('/message-flow')).body.subscribers).toMatchObject([
+    { clientId: 'narrow', deliveryState: 'droppingMessages' },
+  ]);
 });
 
 it('why names the limit that refused the last attempt of a client', async () => {

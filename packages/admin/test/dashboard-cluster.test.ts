@@ -11,6 +11,7 @@ import { findEvents } from '../src/operations/events.js';
 import { rebalanceClients } from '../src/operations/nodes.js';
 import { runOperation } from '../src/operations/run-operation.js';
 import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
+import { nodeStateText } from './node-states.js';
 
 /** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
@@ -71,7 +72,7 @@ it('a session is reported as deleted only if its node confirms that', async () =
 });
 
 it('audits a rebalancing that fails after it has disconnected clients', async () => {
-  const answers = [6, 6, 0].map((clients, index) => ({ node: index + 1, state: 'serves', clients }));
+  const answers = [6, 6, 0].map((clients, index) => ({ node: index + 1, nodeState: nodeStateText(), clients }));
   const change = async (node: number) => {
     if (node === 2) throw new Error('no response within 2000 ms');
   };

@@ -2,6 +2,7 @@ import { get, type IncomingMessage, request, type ServerResponse } from 'node:ht
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
+import { fetchStatus } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createLoginApi } from '../src/http-api/login.js';
 import { LoginSessions, newCode } from '../src/http-api/login-sessions.js';
@@ -10,21 +11,24 @@ import { DashboardFixture } from './dashboard-fixture.js';
 
 it('a link logs in once, at any node, and a logout ends it', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
-  expect(await api.ask('/login')).toMatchObject({ status: 401, body: { code: 'LOGIN_NEEDED' } });
+  expect(await api.ask('/whoami')).toMatchObject({ status: 401, body: { code: 'UNAUTHENTICATED' } });
   expect(await api.ask('/overview')).toMatchObject({ status: 401 });
   const code = await api.newCode();
   expect(code).toMatch(/^[2-9A-Z]{4}-[2-9A-Z]{4}$/);
   const login = await api.ask('/login', { body: { code: code.toLowerCase() } }, 2);
-  expect(login).toMatchObject({ status: 200, body: { name: 'admin', role: 'admin', version: '1.2.3' } });
+  expect(login).toMatchObject({ status: 200, body: { username: 'admin', role: 'admin', serverVersion: '1.2.3' } });
   const cookie = login.headers.get('set-cookie') ?? '';
   expect(cookie).toMatch(/; HttpOnly; SameSite=Strict$/);
-  expect(await api.ask('/login', { body: { code } })).toMatchObject({ status: 401, body: { code: 'WRONG_LOGIN' } });
+  expect(await api.ask('/login', { body: { code } })).toMatchObject({
+    status: 401,
+    body: { code: 'INVALID_CREDENTIALS' },
+  });
 
   const [value = ''] = cookie.split(';');
-  expect(await api.ask('/login', { cookie: value })).toMatchObject({ status: 200 }); // node 1 accepts it too
+  expect(await api.ask('/whoami', { cookie: value })).toMatchObject({ status: 200 }); // node 1 accepts it too
   const [name = '', signed = ''] = value.split('=');
   for (const forged of [`${name}=${signed.slice(0, -2)}`, `${name}=`, `${name}=a.b.c`, `${name}=%00`])
-    expect(await api.ask('/login', { cookie: forged })).toMatchObject({ status: 401 });
+    expect(await api.ask('/whoami', { cookie: forged })).toMatchObject({ status: 401 });
   const logout = await api.ask('/logout', { body: {}, cookie: value });
   expect(logout.headers.get('set-cookie')).toMatch(/=; Path=\/; Max-Age=0;/);
 });
@@ -32,9 +36,9 @@ it('a link logs in once, at any node, and a logout ends it', async () => {
 it('a login ends after twelve hours', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
-  expect((await api.ask('/login')).status).toBe(200);
+  expect((await api.ask('/whoami')).status).toBe(200);
   api.broker.clock.advance('12h');
-  expect((await api.ask('/login')).status).toBe(401);
+  expect((await api.ask('/whoami')).status).toBe(401);
 });
 
 it('a link that was not used expires after an hour', async () => {
@@ -104,37 +108,37 @@ it('guessing codes is throttled', async () => {
   await using api = await DashboardFixture.start();
   for (let i = 0; i < 10; i++) expect((await api.ask('/login', { body: { code: `${i}` } })).status).toBe(401);
   const held = await api.ask('/login', { body: { code: await api.newCode() } });
-  expect(held).toMatchObject({ status: 429, body: { code: 'TOO_MANY' } });
+  expect(held).toMatchObject({ status: 429, body: { code: 'TOO_MANY_REQUESTS' } });
   expect(Number(held.headers.get('retry-after'))).toBeGreaterThan(0);
   api.broker.clock.advance('1m');
   await api.logIn();
-  expect((await api.ask('/login')).status).toBe(200);
+  expect((await api.ask('/whoami')).status).toBe(200);
 });
 
 // [attack 45]
 it('rejects requests that do not come from its own pages, and gives the reason', async () => {
   await using api = await DashboardFixture.start({ set: ['http.hosts=["console.example"]'] });
   await api.logIn();
-  const publish = { topic: 'a', text: 'x' };
+  const publish = { topic: 'a', payload: 'x' };
   const refused = async (path: string, init: Parameters<typeof api.ask>[1]) => {
     const { status, body, headers } = await api.ask(path, init);
     expect(headers.get('content-type')).toMatch(/^application\/problem\+json/);
     return [status, body.code];
   };
   const foreign = { headers: { origin: 'https://elsewhere.example' } };
-  expect(await refused('/publish', { body: publish, ...foreign })).toEqual([403, 'FOREIGN_PAGE']);
+  expect(await refused('/publish', { body: publish, ...foreign })).toEqual([403, 'CROSS_ORIGIN_REQUEST']);
   expect(await refused('/publish', { body: publish, headers: { 'content-type': 'text/plain' } })).toEqual([
     415,
-    'NO_JSON',
+    'UNSUPPORTED_MEDIA_TYPE',
   ]);
-  expect(await refused('/publish', { body: '{"topic":' })).toEqual([400, 'WRONG_INPUT']);
-  expect(await refused('/publish', { body: JSON.stringify({ topic: 'a', text: 'x'.repeat(2 ** 20) }) })).toEqual([
+  expect(await refused('/publish', { body: '{"topic":' })).toEqual([400, 'INVALID_REQUEST']);
+  expect(await refused('/publish', { body: JSON.stringify({ topic: 'a', payload: 'x'.repeat(2 ** 20) }) })).toEqual([
     413,
-    'TOO_LARGE',
+    'REQUEST_TOO_LARGE',
   ]);
-  expect(await refused('/nothing', {})).toEqual([404, 'NO_ROUTE']);
-  expect(await refused('/overview', { body: {} })).toEqual([405, 'NO_METHOD']);
-  expect(await refused('/overview?x=1', {})).toEqual([400, 'WRONG_INPUT']);
+  expect(await refused('/nothing', {})).toEqual([404, 'ROUTE_NOT_FOUND']);
+  expect(await refused('/overview', { body: {} })).toEqual([405, 'METHOD_NOT_ALLOWED']);
+  expect(await refused('/overview?x=1', {})).toEqual([400, 'INVALID_REQUEST']);
 });
 
 // [attack 45]
@@ -143,7 +147,7 @@ it('accepts IP addresses, localhost and configured host names, but not the host 
   const { port } = new URL(api.url('/'));
   const statusFor = (host: string) =>
     new Promise<number | undefined>((resolve, reject) => {
-      const request = get({ host: '127.0.0.1', port, path: '/api/v1/login', headers: { host } }, (answer) => {
+      const request = get({ host: '127.0.0.1', port, path: '/api/v2/whoami', headers: { host } }, (answer) => {
         answer.resume();
         resolve(answer.statusCode);
       });
@@ -158,7 +162,7 @@ it('accepts IP addresses, localhost and configured host names, but not the host 
 it('routes that http.open does not list require a login or the local token', async () => {
   await using api = await DashboardFixture.start({ set: ['http.open=["health"]'] });
   await api.logIn();
-  await api.ask('/users', { body: { name: 'prometheus', password: 'scrape', role: 'view' } });
+  await api.ask('/users', { body: { username: 'prometheus', password: 'scrape', role: 'view' } });
   const statusFor = async (path: string, headers = {}) =>
     (await fetch(new URL(path, api.url('/')), { headers })).status;
   expect(await statusFor('/health/live')).toBe(200);
@@ -170,12 +174,26 @@ it('routes that http.open does not list require a login or the local token', asy
   expect(await statusFor('/metrics', { authorization: `Basic ${btoa('prometheus:x')}` })).toBe(401);
 });
 
+it('a protected route has the errors of the API, and /status has the code that commands of 0.14.0 expect', async () => {
+  await using api = await DashboardFixture.start({ set: ['http.open=["health"]'] });
+  const bodyOf = async (path: string) => (await fetch(new URL(path, api.url('/')))).json();
+  expect(await bodyOf('/metrics')).toMatchObject({ status: 401, code: 'UNAUTHENTICATED' });
+  expect(await bodyOf('/status')).toMatchObject({ status: 401, code: 'LOGIN_NEEDED' });
+  const port = Number(new URL(api.url('/')).port);
+  await expect(fetchStatus({ host: '127.0.0.1', port, token: undefined })).rejects.toThrow(
+    'requires a login for its status',
+  );
+});
+
 it('advice names the running program', async () => {
   await using api = await DashboardFixture.start({ program: 'broker-only' });
-  expect((await api.ask('/overview')).body.todo).toMatch(/: broker-only dashboard$/);
+  expect((await api.ask('/overview')).body.hint).toMatch(/: broker-only dashboard$/);
   await api.logIn();
-  const { body } = await api.ask('/why', { body: { client: 'hub', does: 'get', topic: 'garden' } });
-  expect(body.todo[0]).toEqual({ say: 'Find out why it does not connect.', command: 'broker-only why hub connect' });
+  const { recommendations } = await api.why({ clientId: 'hub', action: 'receive', topic: 'garden' });
+  expect(recommendations[0]).toEqual({
+    message: 'Find out why it does not connect.',
+    command: 'broker-only why hub connect',
+  });
 });
 
 it('an oversized or truncated body ends its request, not the server', async () => {
@@ -183,7 +201,7 @@ it('an oversized or truncated body ends its request, not the server', async () =
   const { port } = new URL(api.url('/'));
   const head = { 'content-type': 'application/json' };
   const chunk = Buffer.alloc(2 ** 20, ' ');
-  const begin = () => request({ host: '127.0.0.1', port, path: '/api/v1/login', method: 'POST', headers: head });
+  const begin = () => request({ host: '127.0.0.1', port, path: '/api/v2/login', method: 'POST', headers: head });
   const endless = begin();
   const answered = new Promise<number | undefined>((resolve, reject) => {
     endless.on('response', ({ statusCode }) => resolve(statusCode)).on('error', reject);
@@ -196,24 +214,24 @@ it('an oversized or truncated body ends its request, not the server', async () =
   const broken = begin().on('error', () => {});
   await new Promise<void>((resolve) => broken.write('{"code":', () => resolve()));
   broken.destroy();
-  expect(await api.ask('/login')).toMatchObject({ status: 401 });
+  expect(await api.ask('/whoami')).toMatchObject({ status: 401 });
   expect(await api.ask('/login', { body: {} })).toMatchObject({ status: 400 });
 });
 
 it('a user is limited to fifty requests per second', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
-  for (let i = 0; i < 50; i++) expect((await api.ask('/login')).status).toBe(200);
-  expect((await api.ask('/login')).status).toBe(429);
+  for (let i = 0; i < 50; i++) expect((await api.ask('/whoami')).status).toBe(200);
+  expect((await api.ask('/whoami')).status).toBe(429);
   api.broker.clock.advance('1s');
-  expect((await api.ask('/login')).status).toBe(200);
+  expect((await api.ask('/whoami')).status).toBe(200);
 });
 
 it('invalid links do not lock out users with a password', async () => {
   await using api = await DashboardFixture.start();
   const headers = { authorization: `Basic ${btoa('scraper:old')}` };
   for (let i = 0; i < 10; i++) await api.ask('/login', { body: { code: `${i}` } });
-  expect((await api.ask('/login', { headers })).status).toBe(401);
+  expect((await api.ask('/whoami', { headers })).status).toBe(401);
 });
 
 it('rejects a request with too many fields before parsing it, and names only the first invalid fields', async () => {
@@ -221,13 +239,16 @@ it('rejects a request with too many fields before parsing it, and names only the
   await api.logIn();
   const fields = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, '']));
   for (const body of [fields(1000), `${'['.repeat(1000)}${']'.repeat(1000)}`, { rules: Array(30_000).fill(1) }])
-    expect(await api.ask('/rules', { body })).toMatchObject({ status: 413, body: { code: 'TOO_LARGE' } });
+    expect(await api.ask('/authorization/rules', { body })).toMatchObject({
+      status: 413,
+      body: { code: 'REQUEST_TOO_LARGE' },
+    });
   expect((await api.ask(`/overview?${new URLSearchParams(fields(1000))}`)).status).toBe(413);
   const { body } = await api.ask('/logout', { body: { ['x'.repeat(100_000)]: 1, ...fields(99) } });
-  expect([body.fields.length, body.detail.length < 2000]).toEqual([20, true]);
+  expect([body.errors.length, body.detail.length < 2000]).toEqual([20, true]);
   expect(body.detail).toMatch(/; and 80 more$/);
   const text = JSON.stringify({ ...fields(1000), last: '\\' }); // punctuation in a string does not count
-  expect((await api.ask('/publish', { body: { text, topic: 'a' } })).status).toBe(200);
+  expect((await api.ask('/publish', { body: { payload: text, topic: 'a' } })).status).toBe(200);
 });
 
 it('trusts Sec-Fetch-Site behind a proxy, and explains the proxy setup if that header is missing', async () => {
@@ -235,8 +256,8 @@ it('trusts Sec-Fetch-Site behind a proxy, and explains the proxy setup if that h
   const logOut = (headers: object) =>
     api.ask('/logout', { body: {}, headers: { origin: 'https://proxy.example', ...headers } });
   expect((await logOut({ 'sec-fetch-site': 'same-origin' })).status).toBe(200);
-  expect((await logOut({ 'sec-fetch-site': 'same-site' })).body.code).toBe('FOREIGN_PAGE');
-  expect((await logOut({})).body.todo).toContain('proxy_set_header Host $http_host;');
+  expect((await logOut({ 'sec-fetch-site': 'same-site' })).body.code).toBe('CROSS_ORIGIN_REQUEST');
+  expect((await logOut({})).body.hint).toContain('proxy_set_header Host $http_host;');
 });
 
 it('uses a separate name for the secure cookie, and a logout over HTTPS removes both cookies', async () => {
@@ -244,7 +265,7 @@ it('uses a separate name for the secure cookie, and a logout over HTTPS removes 
   const headers = { 'x-forwarded-proto': 'https' };
   const cookie = (await api.ask('/login', { body: { code: await api.newCode() }, headers })).headers.get('set-cookie');
   expect(cookie).toMatch(/^__Host-robustmq-.*; Path=\/;.*; Secure$/);
-  expect((await api.ask('/login', { cookie: cookie?.split(';')[0] })).status).toBe(200);
+  expect((await api.ask('/whoami', { cookie: cookie?.split(';')[0] })).status).toBe(200);
   const removed = (await api.ask('/logout', { body: {}, headers })).headers.getSetCookie();
   expect(removed).toEqual([
     expect.stringMatching(/^__Host-.*Max-Age=0/),
@@ -264,7 +285,7 @@ it('answers HEAD wherever it answers GET', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const head = (path: string) => fetch(api.url(path), { method: 'HEAD', headers: { cookie: api.cookie ?? '' } });
-  for (const path of ['/overview', '/openapi.json', '/live?of=overview', '/clients']) {
+  for (const path of ['/overview', '/openapi.json', '/events/stream?include=overview', '/clients']) {
     const answer = await head(path);
     expect([path, answer.status, await answer.text()]).toEqual([path, 200, '']);
   }
@@ -275,20 +296,21 @@ it('answers HEAD wherever it answers GET', async () => {
 it('the read role sees payloads and changes nothing', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
-  await api.ask('/publish', { body: { topic: 'door', text: 'open', retain: true } });
-  const ann = { name: 'ann', password: 'x' };
+  await api.ask('/publish', { body: { topic: 'door', payload: 'open', retain: true } });
+  const ann = { username: 'ann', password: 'x' };
   await api.ask('/users', { body: { ...ann, role: 'read' } });
   api.cookie = (await api.ask('/login', { body: ann })).headers.get('set-cookie')?.split(';')[0];
-  expect((await api.ask('/topic?name=door')).body.retained.payload.text).toBe('open');
-  expect((await api.ask('/retained')).body.items[0].payload.text).toBe('open');
-  expect((await api.ask('/history?topic=door&since=0')).status).toBe(200);
+  expect((await api.ask('/topics/door')).body.retainedMessage.payload.data).toBe('open');
+  expect((await api.ask('/retained-messages')).body.items[0].payload.data).toBe('open');
+  expect((await api.ask('/topics/door/history')).status).toBe(200);
   const { paths } = (await api.ask('/openapi.json')).body;
   const allowed: string[] = [];
   for (const [path, methods] of Object.entries<object>(paths))
     for (const method of Object.keys(methods).filter((one) => one !== 'get')) {
-      const request = method === 'post' ? { body: {} } : { method: 'DELETE' };
+      const request = { method: method.toUpperCase(), ...(method !== 'delete' && { body: {} }) };
+      api.broker.clock.advance('1s'); // the rate limit
       const cookie = path === '/logout' ? '' : api.cookie; // a logout would end the login
       if ((await api.ask(path, { ...request, cookie })).status !== 403) allowed.push(path);
     }
-  expect(allowed.sort()).toEqual(['/live/pong', '/login', '/logout', '/why']);
+  expect(allowed.sort()).toEqual(['/events/stream/pong', '/login', '/logout']);
 });

@@ -19,8 +19,12 @@ async function start({ id = 'billing', filters = ['orders/#'] } = {}) {
   }
   await owner.idle();
   await api.logIn();
-  const rewind = (body: object) => api.ask('/client/rewind', { body: { id, from: 'earliest', ...body } });
-  const audit = async () => (await api.ask('/changes')).body.items.map(({ what }: { what: string }) => what);
+  const rewind = ({ clientId = id, dryRun = false, ...body }: Readonly<Record<string, string | boolean>>) =>
+    api.ask(`/sessions/-/rewind?${new URLSearchParams({ clientId: `${clientId}`, dryRun: `${dryRun}` })}`, {
+      body: { from: 'earliest', ...body },
+    });
+  const audit = async () =>
+    (await api.ask('/audit?includePublishes=false')).body.items.map(({ message }: { message: string }) => message);
   return Object.assign(api, { owner, client, rewind, audit });
 }
 
@@ -28,12 +32,12 @@ it.each(['billing', '--from', '../%2F<b>\'"$(x)'])('any node previews and rewind
   await using api = await start({ id });
   const name = JSON.stringify(id);
   const { body: preview } = await api.rewind({ from: '1s', dryRun: true });
-  const say = `${name} would receive 2 messages of orders/#.`;
-  expect(preview).toMatchObject({ say, outcome: 'dry-run', node: 2, messages: 2, warnings: [] });
+  const message = `${name} would receive 2 messages of orders/#.`;
+  expect(preview).toMatchObject({ message, rewound: false, sessionNodeId: 2, messageCount: 2, warnings: [] });
   expect(Date.parse(preview.from)).toBe(api.broker.clock.wallTime() - 1000);
   expect([api.client.isOpen, await api.audit()]).toEqual([true, []]);
 
-  expect((await api.rewind({ from: preview.from })).body).toMatchObject({ outcome: 'rewound', messages: 2 });
+  expect((await api.rewind({ from: preview.from })).body).toMatchObject({ rewound: true, messageCount: 2 });
   await api.client.closed;
   expect(api.client.take().filter(({ type }) => type === 'disconnect')).toEqual([]); // some clients would not reconnect
   expect(await api.audit()).toEqual([`requested a rewind of the client ${id} from ${preview.from}`]);
@@ -44,15 +48,26 @@ it.each(['billing', '--from', '../%2F<b>\'"$(x)'])('any node previews and rewind
 
 it('reads a time in the given zone, or in UTC, and refuses one that it does not understand', async () => {
   await using api = await start();
-  const from = async (body: object) => (await api.rewind({ from: '14:00', dryRun: true, ...body })).body.from;
+  const from = async (body: Record<string, string>) =>
+    (await api.rewind({ from: '14:00', dryRun: true, ...body })).body.from;
   expect(await from({ timeZone: 'Asia/Kolkata' })).toMatch(/T14:00:00\+05:30$/);
   expect(await from({})).toMatch(/T14:00:00Z$/);
-  for (const wrong of [{ timeZone: 'Mars' }, { from: '25:00' }, { from: '2999-01-01' }, { dry_run: true }, { id: '' }])
+  for (const wrong of [
+    { timeZone: 'Mars' },
+    { from: '25:00' },
+    { from: '2999-01-01' },
+    { dry_run: true },
+    { clientId: '' },
+  ])
     expect(await api.rewind(wrong)).toMatchObject({
       status: 400,
-      body: { fields: [{ field: Object.keys(wrong)[0] }] },
+      body: { errors: [{ field: Object.keys(wrong)[0] }] },
     });
-  expect((await api.rewind({ from: 'offset-3' })).body).toMatchObject({ outcome: 'unchanged' });
+  expect((await api.rewind({ from: 'offset-3' })).body).toMatchObject({
+    rewound: false,
+    messageCount: 0,
+    messageCountIsExact: true,
+  });
   expect(await api.rewind({ stream: 'other' })).toMatchObject({ status: 409, body: { code: 'NOT_REWINDABLE' } });
   expect([api.client.isOpen, await api.audit()]).toEqual([true, []]);
 });
@@ -60,7 +75,7 @@ it('reads a time in the given zone, or in UTC, and refuses one that it does not 
 it('names the nearest id for an unknown client, and for one without a persistent session', async () => {
   await using api = await start({ id: 'meter-5432' });
   for (let n = 0; n < 210; n++) await api.owner.connect({ clientId: `meter-${1000 + n}` });
-  const refusal = async (id: string) => (await api.whileTimePasses(api.rewind({ id }))).body;
+  const refusal = async (id: string) => (await api.whileTimePasses(api.rewind({ clientId: id }))).body;
   for (const id of ['meter-5423', 'metre-5432', 'neter-5432', '5432'])
     expect(await refusal(id)).toMatchObject({
       status: 404,
@@ -91,7 +106,7 @@ it('says that it stops at the start of a subscription, and counts the messages t
   api.client.publish({ topicName: 'orders/new', payload: '4', qos: 0 });
   await api.owner.idle();
   expect((await api.rewind({ from: 'offset-0', dryRun: true })).body).toMatchObject({
-    messages: 0,
+    messageCount: 0,
     warnings: [
       'Messages left out because of QoS 0, expiry or the access rules: 1.',
       '"orders/#" is rewound only to the start of the subscription.',
@@ -106,14 +121,15 @@ it('refuses a client none of whose subscriptions can be rewound, and limits the 
   expect(body.detail).toMatch(/set streams\.NAME\.filter = "prices\/0".* and 3 more warnings$/);
 });
 
-it('lists a rewind as an event, except to a node of an earlier version, which would reject it', async () => {
+it('lists a rewind as an event', async () => {
   await using api = await start();
   await api.broker.connect({ clientId: 'local', ...PERSISTENT }).then((one) => one.subscribe('orders/#', { qos: 1 }));
-  await api.ask('/publish', { body: { topic: 'orders/1', text: '1', qos: 1 } });
-  await api.rewind({ id: 'local' });
-  expect((await api.ask('/events?kind=rewound')).body.items).toMatchObject([{ client: 'local', node: 1 }]);
-  expect(JSON.stringify((await api.ask('/events')).body)).toContain('"kind":"rewound"');
-  expect(JSON.stringify(await api.askAsPeer?.('events', { limit: 100 }))).not.toContain('"kind":"rewound"');
+  await api.ask('/publish', { body: { topic: 'orders/1', payload: '1', qos: 1 } });
+  await api.rewind({ clientId: 'local' });
+  expect((await api.ask('/events?type=sessionRewound')).body.items).toMatchObject([{ clientId: 'local', nodeId: 1 }]);
+  expect(JSON.stringify((await api.ask('/events')).body)).toContain('"type":"sessionRewound"');
+  const asOfPreviousRelease = await api.askAsPeer?.('events', { anyKind: 'rewound', limit: 100 });
+  expect(asOfPreviousRelease).toMatchObject({ events: [{ kind: 'rewound' }] });
 });
 
 it('retries while the session moves, but not forever', async () => {
@@ -128,7 +144,7 @@ it('retries while the session moves, but not forever', async () => {
   atOwner.mockRestore();
   jest.spyOn(api.owner.broker.admin, 'client').mockResolvedValueOnce(undefined); // it is on no node
   jest.spyOn(api.owner.broker.admin, 'rewindClient').mockResolvedValueOnce({ ...moving, reason: 'unknown' });
-  expect((await api.whileTimePasses(api.rewind({}))).body).toMatchObject({ outcome: 'rewound', messages: 3 });
+  expect((await api.whileTimePasses(api.rewind({}))).body).toMatchObject({ rewound: true, messageCount: 3 });
   expect(elsewhere).not.toHaveBeenCalled();
   expect(await api.audit()).toHaveLength(1);
 });
@@ -151,6 +167,6 @@ it('records a rewind before it begins, and does not rewind if the audit log cann
   await using api = await start();
   jest.spyOn(AuditLog.prototype, 'add').mockRejectedValueOnce(new Error('no leader'));
   expect([(await api.rewind({})).body.detail, api.client.isOpen]).toEqual(['no leader', true]);
-  expect((await api.rewind({})).body).toMatchObject({ outcome: 'rewound' });
+  expect((await api.rewind({})).body).toMatchObject({ rewound: true });
   expect(await api.audit()).toEqual(['requested a rewind of the client billing from earliest']);
 });

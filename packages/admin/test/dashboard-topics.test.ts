@@ -4,10 +4,10 @@ import { DashboardFixture } from './dashboard-fixture.js';
 it('the topics of all nodes form one tree, with each message counted once', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
-  expect((await api.ask('/topics')).body).toEqual({
+  expect((await api.ask('/topic-tree')).body).toEqual({
     items: [],
-    missing: [],
-    seen: { rate: 0, oneOf: 1, uncounted: 0 },
+    unreachableNodes: [],
+    sampling: { publishedPerSecond: 0, sampleRatio: 1, untrackedTopicCount: 0 },
   });
   for (const [index, broker] of api.brokers.entries()) {
     const sensor = await broker.connect({ clientId: `sensor-${index}` });
@@ -16,15 +16,22 @@ it('the topics of all nodes form one tree, with each message counted once', asyn
     await broker.idle();
     broker.clock.advance(10); // the second one is later
   }
-  expect((await api.ask('/topics')).body.items).toMatchObject([{ path: 'garden', topics: 3 }]);
-  const { items } = (await api.ask('/topics?under=garden')).body;
-  expect(items.map(({ path }: { path: string }) => path)).toEqual(['garden/only 0', 'garden/only 1', 'garden/valve']);
-  const found = await api.ask(`/topics?${new URLSearchParams({ matching: '+/+/é' })}`);
-  expect(found.body.items).toMatchObject([{ value: { bytes: 1, hex: 'ff' } }, { path: 'garden/only 1/é' }]);
+  expect((await api.ask('/topic-tree')).body.items).toMatchObject([{ topic: 'garden', estimatedSubtreeTopicCount: 3 }]);
+  const { items } = (await api.ask('/topic-tree?parent=garden')).body;
+  expect(items.map(({ topic }: { topic: string }) => topic)).toEqual([
+    'garden/only 0',
+    'garden/only 1',
+    'garden/valve',
+  ]);
+  const found = await api.ask(`/topics?${new URLSearchParams({ search: '+/+/é' })}`);
+  expect(found.body.items).toMatchObject([
+    { lastPayload: { sizeBytes: 1, encoding: 'base64', data: '/w==' } },
+    { topic: 'garden/only 1/é' },
+  ]);
 
-  const first = (await api.ask('/topics?under=garden&limit=1')).body;
-  expect(first).toMatchObject({ items: [{ path: 'garden/only 0' }], next: 'garden/only 0' });
-  const rest = await api.ask(`/topics?${new URLSearchParams({ under: 'garden', limit: '9', after: first.next })}`);
+  const first = (await api.ask('/topic-tree?parent=garden&limit=1')).body;
+  expect(first).toMatchObject({ items: [{ topic: 'garden/only 0' }] });
+  const rest = await api.ask(`/topic-tree?parent=garden&limit=9&cursor=${first.nextCursor}`);
   expect(rest.body.items).toHaveLength(2);
 
   for (const [index, broker] of api.brokers.entries()) {
@@ -33,32 +40,37 @@ it('the topics of all nodes form one tree, with each message counted once', asyn
       gateway.publish({ topicName: `plant/${i}/state`, payload: 'on' });
     await broker.idle();
   }
-  const plant = (await api.ask('/topics')).body.items[1]; // 200 topics are published at both nodes, and 200 at one
-  expect(plant.topics).toBeGreaterThan(360);
-  expect(plant.topics).toBeLessThan(440);
+  const plant = (await api.ask('/topic-tree')).body.items[1]; // 200 topics are published at both nodes, and 200 at one
+  expect(plant.estimatedSubtreeTopicCount).toBeGreaterThan(360);
+  expect(plant.estimatedSubtreeTopicCount).toBeLessThan(440);
 
   api.silence(2);
-  expect((await api.ask('/topics')).body.missing).toEqual([{ node: 2, reason: 'no answer' }]);
+  expect((await api.ask('/topic-tree')).body.unreachableNodes).toEqual([{ nodeId: 2, reason: 'no answer' }]);
 });
 
 it('a topic shows its last message and its retained message', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const name = 'a//<script>..%2F\u202e';
-  const path = `/topic?${new URLSearchParams({ name })}`;
-  expect((await api.ask(path)).body).toEqual({ name, rate: 0, missing: [] });
+  const path = `/topics/${encodeURIComponent(name)}`;
+  expect((await api.ask(path)).body).toEqual({ topic: name, messagesPerSecond: 0, unreachableNodes: [] });
   const client = await api.broker.connect({ clientId: '..' });
   const payload = `${'ä'.repeat(700)}`;
   const properties = { contentType: 'text/plain', userProperties: [['unit', '°']] as [string, string][] };
   client.publish({ topicName: name, payload, qos: 1, retain: true, properties });
   await api.broker.idle();
-  const message = { qos: 1, isRetained: true, publisher: '..', payload: { bytes: 1400, text: payload, isCut: false } };
+  const message = {
+    qos: 1,
+    retain: true,
+    publisherClientId: '..',
+    payload: { sizeBytes: 1400, data: payload, truncated: false },
+  };
   expect((await api.ask(path)).body).toMatchObject({
-    last: { ...message, properties: { contentType: 'text/plain', unit: '°' } },
-    retained: message,
+    lastMessage: { ...message, properties: { contentType: 'text/plain', unit: '°' } },
+    retainedMessage: message,
   });
-  const [row] = (await api.ask(`/topics?matching=script`)).body.items;
-  expect(row.value).toEqual({ bytes: 1400, text: 'ä'.repeat(512), isCut: true });
+  const [row] = (await api.ask(`/topics?search=script`)).body.items;
+  expect(row.lastPayload).toEqual({ sizeBytes: 1400, encoding: 'utf8', data: 'ä'.repeat(512), truncated: true });
 });
 
 it('a publish reports which clients received the message, will receive it, or did not', async () => {
@@ -74,39 +86,39 @@ it('a publish reports which clients received the message, will receive it, or di
   await narrow?.subscribe('garden/valve');
   await there?.idle();
   const topic = 'garden/valve';
-  const published = await api.ask('/publish', { body: { topic, text: 'as long as this' } });
+  const published = await api.ask('/publish', { body: { topic, payload: 'as long as this' } });
   expect(published.body).toEqual({
-    say: 'Delivered to 1 client, queued for 1, dropped for 1.',
-    got: 1,
-    will: 1,
-    not: 1,
-    missing: [],
-    receivers: [
-      { client: 'narrow', node: 2, outcome: 'not', reason: 'the message exceeds its maximum packet size' },
-      { client: 'logger', node: 2, outcome: 'will', reason: 'it is offline' },
-      { client: 'hub', node: 1, outcome: 'got' },
+    message: 'Delivered to 1 client, queued for 1, dropped for 1.',
+    delivered: 1,
+    queued: 1,
+    dropped: 1,
+    unreachableNodes: [],
+    subscribers: [
+      { clientId: 'narrow', nodeId: 2, outcome: 'dropped', details: 'the message exceeds its maximum packet size' },
+      { clientId: 'logger', nodeId: 2, outcome: 'queued', details: 'it is offline' },
+      { clientId: 'hub', nodeId: 1, outcome: 'delivered' },
     ],
   });
   await here?.idle();
   expect((await hub?.receive('publish'))?.payload.toString()).toBe('as long as this');
 
-  const say = async (body: object) => (await api.ask('/publish', { body })).body.say;
+  const say = async (body: object) => (await api.ask('/publish', { body })).body.message;
   expect(await say({ topic: 'x' })).toMatch(
     /^Not delivered: no client is subscribed to x\. The message was not retained/,
   );
-  expect(await say({ topic: 'x', text: 'y', retain: true })).toMatch(
+  expect(await say({ topic: 'x', payload: 'y', retain: true })).toMatch(
     /The message is retained for future subscribers\.$/,
   );
   const wrong = await api.ask('/publish', { body: { topic: 'a/#', qos: 3, colour: 'red' } });
   expect(wrong.status).toBe(400);
-  expect(wrong.body.fields.map(({ field }: { field: string }) => field).sort()).toEqual(['colour', 'qos', 'topic']);
+  expect(wrong.body.errors.map(({ field }: { field: string }) => field).sort()).toEqual(['colour', 'qos', 'topic']);
   expect(await api.ask('/publish', { body: { topic: 'a/'.repeat(300) } })).toMatchObject({ status: 400 });
 });
 
 it('a message that only a viewer receives is not reported as undelivered', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
-  const say = async (topic: string) => (await api.ask('/publish', { body: { topic, text: 'hi' } })).body.say;
+  const say = async (topic: string) => (await api.ask('/publish', { body: { topic, payload: 'hi' } })).body.message;
   const [here] = api.brokers;
   here?.broker.admin.messages('hello/#', undefined);
   expect(await say('hello/world')).toBe('Delivered to the subscribe command or the dashboard.');
@@ -119,7 +131,7 @@ it('a message that only a viewer receives is not reported as undelivered', async
 it('the flow connects publishers with subscribers', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
-  await api.ask('/topics');
+  await api.ask('/topic-tree');
   const [here, there] = api.brokers;
   const hub = await there?.connect({ clientId: 'hub' });
   await hub?.subscribe('garden/#');
@@ -132,19 +144,19 @@ it('the flow connects publishers with subscribers', async () => {
   }
   await here?.idle();
   here?.clock.advance('1s');
-  const { body } = await api.ask('/flow');
+  const { body } = await api.ask('/message-flow');
   expect(body.publishers).toHaveLength(8);
   expect(body).toMatchObject({
-    filter: '#',
-    morePublishers: { count: 2 },
-    publishers: expect.arrayContaining([expect.objectContaining({ client: 'sensor-9' })]),
-    topics: [{ path: 'garden' }],
-    receivers: [{ client: 'hub', state: 'now' }],
-    received: [{ path: 'garden', client: 'hub' }],
+    topicFilter: '#',
+    otherPublishers: { clientCount: 2 },
+    publishers: expect.arrayContaining([expect.objectContaining({ clientId: 'sensor-9' })]),
+    topics: [{ topic: 'garden' }],
+    subscribers: [{ clientId: 'hub', deliveryState: 'caughtUp' }],
+    deliveryEdges: [{ topic: 'garden', clientId: 'hub' }],
   });
-  expect((await api.ask('/flow?filter=garden/9')).body).toMatchObject({
-    publishers: [{ client: 'sensor-9' }],
-    topics: [{ path: 'garden/9' }],
+  expect((await api.ask('/message-flow?topicFilter=garden/9')).body).toMatchObject({
+    publishers: [{ clientId: 'sensor-9' }],
+    topics: [{ topic: 'garden/9' }],
   });
 });
 
@@ -156,21 +168,21 @@ it('counts node-local topics separately, and topics that all nodes know once', a
     valve.publish({ topicName: 'garden/valve', payload: 'open', retain: true }); // as on all nodes of a cluster
     await broker.idle();
   }
-  await api.ask('/topics');
+  await api.ask('/topic-tree');
   for (const [i, broker] of api.brokers.entries()) {
     const sensor = await broker.connect();
     for (const name of ['soil', 'light']) sensor.publish({ topicName: `garden/${i}/${name}`, payload: '1' });
     await broker.idle();
   }
-  expect((await api.ask('/topics')).body.items).toMatchObject([{ path: 'garden', topics: 5 }]);
+  expect((await api.ask('/topic-tree')).body.items).toMatchObject([{ topic: 'garden', estimatedSubtreeTopicCount: 5 }]);
 });
 
 it('the history preserves a peak among fast messages, starts at the first query, and reports skipped messages', async () => {
   await using api = await DashboardFixture.start();
   await api.broker.advance('2s');
   await api.logIn();
-  const lookMs = api.broker.clock.wallTime();
-  const history = async () => (await api.ask(`/history?topic=level&since=${lookMs - 3_600_000}`)).body;
+  const [firstQueryAt, since] = [0, 3_600_000].map((ms) => new Date(api.broker.clock.wallTime() - ms).toISOString());
+  const history = async () => (await api.ask(`/topics/level/history?since=${since}`)).body;
   await history();
   const sensor = await api.broker.connect();
   const publish = async (values: readonly number[]) => {
@@ -178,13 +190,14 @@ it('the history preserves a peak among fast messages, starts at the first query,
     await api.broker.idle();
   };
   await publish([1, 1, 100, 1]);
-  expect(await history()).toEqual({
-    points: [{ atMs: lookMs, value: 25.75, least: 1, most: 100 }],
-    messages: 4,
-    sinceMs: lookMs,
+  expect(await history()).toMatchObject({
+    points: [{ time: firstQueryAt, mean: 25.75, min: 1, max: 100 }],
+    messageCount: 4,
+    recordedSince: firstQueryAt,
+    sampled: false,
   });
   await publish(Array.from({ length: 300 }, () => 1));
-  expect((await history()).isSampled).toBe(true);
+  expect((await history()).sampled).toBe(true);
 });
 
 it('a publish does not count the subscribers that it has not inspected as delivered', async () => {
@@ -192,5 +205,5 @@ it('a publish does not count the subscribers that it has not inspected as delive
   await api.logIn();
   jest.spyOn(api.broker.broker.admin, 'receivers').mockReturnValue({ receivers: [], more: 100 });
   const { body } = await api.ask('/publish', { body: { topic: 'a' } });
-  expect(body).toMatchObject({ got: 0, say: 'The outcome for 100 subscriptions was not inspected.' });
+  expect(body).toMatchObject({ delivered: 0, message: 'The outcome for 100 subscriptions was not inspected.' });
 });

@@ -1,8 +1,8 @@
 // Each way in which a password, a cookie or a token ends. Changes are made at node 1, and checked at node 2.
 
-import { createHmac } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
+import { LoginSessions } from '../src/http-api/login-sessions.js';
 import { AuditLog } from '../src/operations/audit-log.js';
 import { createBan } from '../src/operations/bans.js';
 import { createToken, revokeToken } from '../src/operations/tokens.js';
@@ -15,7 +15,7 @@ let api: DashboardFixture;
 let cookie: string;
 
 async function logIn(): Promise<string> {
-  const { headers } = await api.ask('/login', { body: { name: 'ann', password: 'secret' } });
+  const { headers } = await api.ask('/login', { body: { username: 'ann', password: 'secret' } });
   return headers.get('set-cookie')?.split(';')[0] ?? '';
 }
 
@@ -77,7 +77,8 @@ it.each([
   const stream = await send(credential, '/api/v2/events/stream?include=events');
   expect(stream.status).toBe(200);
   await ENDINGS[ending]();
-  for (const path of ['/api/v1/login', '/api/v2/users', '/metrics']) expect(await statusOf(credential, path)).toBe(401);
+  for (const path of ['/api/v2/whoami', '/api/v2/users', '/metrics'])
+    expect(await statusOf(credential, path)).toBe(401);
   for (let i = 0; i < 8; i++) await statusOf(credential);
   const startMs = api.broker.clock.now();
   const text = stream.text();
@@ -92,11 +93,10 @@ it('a login survives the logout of another one, and setting the same password', 
   expect(await statusOf({ cookie })).toBe(200);
 });
 
-it('a cookie of an earlier release lasts until the password changes', async () => {
+it('a login of a user whose record has no password id lasts until the password changes', async () => {
   await api.meta.put('mqtt/default/users/ann', Buffer.from('{"hash":"old","role":"view"}'));
-  const text = Buffer.from(JSON.stringify({ name: 'ann', untilMs: 2 ** 50 })).toString('base64url');
-  const signature = createHmac('sha256', (await api.meta.get('dashboard/key'))?.value ?? '').update(text);
-  const old = { cookie: `${cookie.split('=')[0]}=${text}.${signature.digest('base64url')}` };
+  const { value } = await new LoginSessions(api.meta, api.broker.clock).sign({ name: 'ann' });
+  const old = { cookie: `${cookie.split('=')[0]}=${value}` };
   expect(await statusOf(old)).toBe(200);
   await api.call(setUser, ANN);
   expect(await statusOf(old)).toBe(401);
@@ -120,7 +120,7 @@ describe('without a quorum', () => {
     loseQuorum();
     expect(await ENDINGS['a logout']()).toMatchObject({ status: 200, body: { warnings: [expect.any(String)] } });
     jest.restoreAllMocks();
-    expect(await api.ask('/login', { cookie })).toMatchObject({ status: 401 });
+    expect(await api.ask('/whoami', { cookie })).toMatchObject({ status: 401 });
     await api.broker.advance('2s');
     expect(await statusOf({ cookie })).toBe(401);
   });

@@ -14,16 +14,20 @@ import { readDecommission } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { whenSafe } from '../src/cli/stop-when-replicated.js';
 import { AuditLog } from '../src/operations/audit-log.js';
+import { removeJournalNode } from '../src/operations/journal.js';
+import { removeNode } from '../src/operations/node-removal.js';
+import type { Operation } from '../src/operations/operation.js';
 import { setReplicationFactor } from '../src/operations/replication.js';
-import { runOperation } from '../src/operations/run-operation.js';
+import { previewOperation, runOperation } from '../src/operations/run-operation.js';
 import { runCommand } from './command-runner.js';
+import { nodeStateText } from './node-states.js';
 
 const opened: (() => unknown)[] = [];
 let meta: MetaService;
 let loaded: LoadedConfig;
 let address: string;
-/** What every node reports. By default they are of a version without a typed state. */
-let nodeState: string | undefined;
+/** What every node reports. */
+let nodeState: string;
 
 beforeAll(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-removal-'));
@@ -41,7 +45,7 @@ beforeAll(async () => {
   opened.push(() => meta.close());
 }, 60_000);
 beforeEach(async () => {
-  nodeState = undefined;
+  nodeState = nodeStateText();
   for (const prefix of ['journal/', 'nodes/', 'stopping-node', 'restarting-nodes/', 'decommissioned-nodes/'])
     await meta.client.delete({ prefix });
 });
@@ -82,32 +86,27 @@ const interruptAt = (waiting: RegExp) => (line: string) => {
   if (waiting.test(line)) throw new Error(line);
 };
 
-describe('a relaxed shard with one replica', () => {
-  const state = { phase: 'running', acceptsClients: true, memoryPressure: 'normal', disks: [], unreachablePeers: [] };
-  const stop = (node: number) => whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped', node);
-  const setFactor = async () => {
-    const services = {
-      program: 'robust-server',
-      clock: systemClock,
-      config: () => loaded.config,
-      meta: async () => meta.client,
-    };
-    const caller = { name: 'ann', role: 'admin', address: 'local' } as const;
-    return await runOperation(setReplicationFactor, { replicationFactor: 3 }, { caller, services });
-  };
-  beforeEach(async () => {
-    await register([1, 2, 3]);
-    await journal({ live: [1, 2, 3], shards: [[2], [1, 2, 3]] });
-    for (const node of [1, 2, 3]) await put(JOURNAL_KEYS.node(node), { incarnation: `${node}`, configuredFactor: 3 });
-    const name = 'mqtt/default/messages/0';
-    const config = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 100, bytes: 1024 } };
-    await put(JOURNAL_KEYS.shard(name), { name, uid: 0, epoch: 1, logStart: 0, config });
-    nodeState = JSON.stringify(state);
-  });
+const operationContext = () => ({
+  caller: { name: 'ann', role: 'admin', address: 'local' } as const,
+  services: {
+    program: 'robust-server',
+    clock: systemClock,
+    config: () => loaded.config,
+    meta: async () => meta.client,
+  },
+});
 
-  it('is treated like any other shard', async () => {
-    await expect(stop(2)).rejects.toThrow('only replica');
-    expect(await setFactor()).toMatchObject({ reassignment: { done: false, shardsToUpdate: 1 }, warnings: [] });
+it('a relaxed shard with one replica is treated like any other shard', async () => {
+  await register([1, 2, 3]);
+  await journal({ live: [1, 2, 3], shards: [[2], [1, 2, 3]] });
+  for (const node of [1, 2, 3]) await put(JOURNAL_KEYS.node(node), { incarnation: `${node}`, configuredFactor: 3 });
+  const name = 'mqtt/default/messages/0';
+  const config = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 100, bytes: 1024 } };
+  await put(JOURNAL_KEYS.shard(name), { name, uid: 0, epoch: 1, logStart: 0, config });
+  await expect(whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped', 2)).rejects.toThrow('only replica');
+  expect(await runOperation(setReplicationFactor, { replicationFactor: 3 }, operationContext())).toMatchObject({
+    reassignment: { done: false, shardsToUpdate: 1 },
+    warnings: [],
   });
 });
 
@@ -197,7 +196,7 @@ describe('stop --when-safe', () => {
 });
 
 /** With `--json`, progress goes to standard error, where `stopAt` interrupts the command. */
-const type = (line: string, { stopAt = /replicas remaining$|does not respond:/, input = '' } = {}) =>
+const type = (line: string, { stopAt = /does not respond:/, input = '' } = {}) =>
   runCommand(
     [...line.split(' '), '--json', '--data-path', loaded.config.data_path, '--set', `meta.peers.1=${address}`],
     {
@@ -208,52 +207,60 @@ const type = (line: string, { stopAt = /replicas remaining$|does not respond:/, 
   );
 const lastChange = async () => (await new AuditLog(meta.client, systemClock).newest(1))[0]?.what;
 
-describe('brokers remove', () => {
-  const remove = () => type('brokers remove 3');
+describe('DELETE /nodes/{nodeId}', () => {
+  const remove = () => runOperation(removeNode, { nodeId: 3 }, operationContext());
   beforeEach(() => register([1, 2]));
 
   it('rejects a node that responds', async () => {
     await journal({ live: [1, 2], shards: [] });
     const record = { nodeId: 3, incarnation: 'a', roles: ['broker'], version: '1', startedAt: '' };
     await put('nodes/3', { ...record, addresses: { grpc: address } });
-    await expect(remove()).rejects.toThrow('node 3 is running: stop it');
+    await expect(remove()).rejects.toThrow('Node 3 is running: stop it');
   });
 
   it('does not drain a node that is unregistered, but still live in the journal', async () => {
     await journal({ live: [1, 2, 3], shards: [] });
-    await expect(remove()).rejects.toThrow('does not respond: waiting');
+    await expect(remove()).rejects.toMatchObject({ code: 'NODE_STILL_REGISTERED' });
     expect(await listJournalNodes(meta.client)).toMatchObject(Array(3).fill({ mode: 'serves' }));
   });
 
-  it('shows the loss on a terminal, and changes nothing unless it is confirmed', async () => {
+  it('shows the loss, as `nodes delete` does, and changes nothing unless it is confirmed', async () => {
     await journal({ live: [1, 2], shards: [[3], [1, 2, 3]] });
-    for (const command of ['brokers remove', 'journal forget', 'decommission'])
-      for (const flag of ['', ' --dry-run'])
-        await expect(type(`${command} 3${flag}`)).rejects.toMatchObject({
-          code: 'NOT_SAFE',
-          message: expect.stringMatching(/1 shard are unavailable.*--force/),
+    const unsafe = /1 shard are unavailable.*--force/;
+    for (const flag of ['', ' --dry-run'])
+      await expect(type(`nodes delete 3${flag}`)).rejects.toMatchObject({
+        code: 'NOT_SAFE',
+        message: expect.stringMatching(unsafe),
+      });
+    for (const operation of [removeNode, removeJournalNode])
+      for (const call of [runOperation, previewOperation])
+        await expect(call(operation as Operation, { nodeId: 3 }, operationContext())).rejects.toMatchObject({
+          details: { unsafe: expect.any(String), hint: expect.stringContaining('force') },
+          message: expect.stringContaining('1 shard are unavailable'),
         });
-    await expect(type('brokers remove 3 --force', { input: 'y\n', stopAt: /would/ })).rejects.toThrow(
-      /2 segment replicas.*only replica of 1 shard/s,
-    );
-    await expect(type('brokers remove 3 --force', { input: 'n\n' })).rejects.toThrow('not confirmed');
+    expect(await previewOperation(removeNode, { nodeId: 3, force: true }, operationContext())).toMatchObject({
+      message: expect.stringContaining('2 segment replicas'),
+      warnings: [expect.stringContaining('only replica of 1 shard')],
+    });
+    await expect(type('nodes delete 3 --force', { input: 'y\n', stopAt: /would/ })).rejects.toThrow(/1 shard/);
+    await expect(type('nodes delete 3 --force', { input: 'n\n' })).rejects.toThrow('not confirmed');
     expect(await listJournalNodes(meta.client)).toMatchObject(Array(3).fill({ mode: 'serves' }));
   });
 
   it('is audited if it is interrupted, and succeeds only when the replicas of the node were rebuilt', async () => {
     await journal({ live: [1, 2], shards: [[1, 2, 3]] });
-    await expect(remove()).rejects.toThrow('1 replicas remaining');
+    expect(await remove()).toMatchObject({ done: false, replicasLeftToMove: 1 });
     expect(await lastChange()).toBe('drained the journal of node 3, to remove that node');
     expect(await readDecommission(meta.client, 3)).toBe('removed'); // it cannot start again
     await journal({ live: [1, 2], shards: [[1, 2]] });
     await remove();
     expect((await listJournalNodes(meta.client)).map(({ node }) => node)).toEqual([1, 2]);
-    await expect(remove()).rejects.toThrow('node 3 not found');
-    await expect(type('brokers remove 3 --dry-run')).rejects.toThrow(/node 3 not found/i);
+    await expect(remove()).rejects.toThrow('Node 3 not found');
+    await expect(previewOperation(removeNode, { nodeId: 3 }, operationContext())).rejects.toThrow(/node 3 not found/i);
   });
 });
 
-describe('decommission', () => {
+describe('nodes delete', () => {
   const nodesLeft = async () => (await listJournalNodes(meta.client)).map(({ node }) => node);
   beforeEach(() => register([1, 2]));
 
@@ -271,49 +278,44 @@ describe('decommission', () => {
         replicas: nodes.map((node) => ({ node, incarnation: `${node}` })),
       });
     await closedOn([1, 3]);
-    await expect(type('decommission 3', { stopAt: /left/ })).rejects.toThrow('node 3: 1 segment left');
+    await expect(type('nodes delete 3', { stopAt: /left/ })).rejects.toThrow('node 3: 1 segment left');
     expect([await lastChange(), await nodesLeft()]).toEqual(['started to decommission node 3', [1, 2, 3]]);
     expect(await readDecommission(meta.client, 3)).toBe('removed');
     await type('journal serve 3');
     expect(await readDecommission(meta.client, 3)).toBeUndefined();
     await closedOn([1, 2, 3]);
     for (const _ of [1, 2])
-      expect(JSON.parse((await type('decommission 3')).lines.join())).toMatchObject({ done: true });
+      expect(JSON.parse((await type('nodes delete 3')).lines.join())).toMatchObject({ done: true });
     expect(await nodesLeft()).toEqual([1, 2]);
   });
 
-  it.each(['decommission', 'brokers remove', 'journal forget'])(
-    '%s --force gives up the only replica, and says so',
-    async (command) => {
-      await journal({ live: [1, 2], shards: [[3]] });
-      expect((await type(`${command} 3 --force`)).lines.join()).toContain('Messages of 1 shard were lost');
-      expect(await nodesLeft()).toEqual([1, 2]);
-    },
-  );
+  it.each<[string, () => Promise<object>]>([
+    ['the command', () => type('nodes delete 3 --force')],
+    ['DELETE /nodes', () => runOperation(removeNode, { nodeId: 3, force: true }, operationContext())],
+    ['DELETE /journal/nodes', () => runOperation(removeJournalNode, { nodeId: 3, force: true }, operationContext())],
+  ])('%s gives up the only replica by force, and says so', async (_, remove) => {
+    await journal({ live: [1, 2], shards: [[3]] });
+    expect(JSON.stringify(await remove())).toContain('Messages of 1 shard were lost');
+    expect(await nodesLeft()).toEqual([1, 2]);
+  });
 
   it('keeps a running node while the node that must replace its replicas is offline', async () => {
     await register([4]);
     await put(JOURNAL_KEYS.node(4), { incarnation: '4' });
     await journal({ live: [1, 2, 4], shards: [[1, 2, 4]] });
-    await expect(type('decommission 4', { stopAt: /left/ })).rejects.toThrow(
+    await expect(type('nodes delete 4', { stopAt: /left/ })).rejects.toThrow(
       /1 segment left.*node 3, which is offline/,
     );
   });
 
   it('keeps a broker whose clients the others would refuse for lack of memory', async () => {
-    nodeState = JSON.stringify({
-      phase: 'running',
-      acceptsClients: false,
-      memoryPressure: 'critical',
-      disks: [],
-      unreachablePeers: [],
-    });
-    await expect(type('decommission 2')).rejects.toThrow(/no broker accepts clients. Memory is too low/);
+    nodeState = nodeStateText({ acceptsClients: false, memoryPressure: 'critical' });
+    await expect(type('nodes delete 2')).rejects.toThrow(/no broker accepts clients. Memory is too low/);
   });
 
   it('refuses an unknown node and the only voter, even by force', async () => {
-    await expect(type('decommission 33 --force')).rejects.toThrow('node 33 not found');
-    await expect(type('decommission 1 --force')).rejects.toThrow('only voter');
+    await expect(type('nodes delete 33 --force')).rejects.toThrow('node 33 not found');
+    await expect(type('nodes delete 1 --force')).rejects.toThrow('only voter');
   });
 });
 
@@ -363,7 +365,7 @@ it.each([
 
 it('a command whose audit entry fails prints its result and one warning', async () => {
   await journal({ live: [1, 2, 3], shards: [] });
-  for (const line of ['tokens create deploy --role view', 'tokens revoke deploy', 'journal serve 1']) {
+  for (const line of ['tokens add deploy --role view', 'tokens delete deploy', 'journal serve 1']) {
     jest.spyOn(AuditLog.prototype, 'add').mockRejectedValueOnce(new MetaError('NO_SPACE', 'disk full'));
     const { exitCode, lines, remarks } = await type(line);
     expect([exitCode, lines.length]).toEqual([0, 1]);

@@ -32,7 +32,7 @@ export interface Look {
 
 export interface WatchedPage {
   readonly page: Page;
-  /** Script errors, blocked styles, and requests to another host or to /api/v1. */
+  /** Script errors, blocked styles, and requests to another host. */
   readonly faults: readonly string[];
 }
 
@@ -51,8 +51,7 @@ export async function open(browser: Browser, url: string, { width, theme, timezo
   page.on('console', (message) => message.type() === 'error' && faults.push(message.text()));
   page.on('dialog', (dialog) => faults.push(`a script of a name ran: ${dialog.message()}`));
   page.on('request', (request) => {
-    if (!request.url().startsWith(url) || request.url().includes('/api/v1'))
-      faults.push(`a request to ${request.url()}`);
+    if (!request.url().startsWith(url)) faults.push(`a request to ${request.url()}`);
   });
   return { page, faults };
 }

@@ -30,7 +30,7 @@ const VIEWS = [
   ['#/streams?group=lake', 'More messages'],
   ['#/events', 'its queue is full'],
   ['#/watch', '1 h 30 min, configured'],
-  ['#/why?client=app-9&does=get&topic=garden', 'What to do'],
+  ['#/why?client=app-9&action=receive&topic=garden', 'What to do'],
   ['#/traces?id=trace-1', 'CONNACK'],
   ['#/access', 'meters'],
   ['#/access?of=rules', 'deny all plant/secret/#'],
@@ -38,7 +38,7 @@ const VIEWS = [
   ['#/access?of=tokens', 'grafana'],
   ['#/access?of=changes', 'drained node 2'],
   ['#/nodes', 'data_path'],
-  ['#/groups?name=$share/audit/jobs/%23', 'about 12,400'],
+  ['#/queues?name=$share/audit/jobs/%23', 'about 12,400'],
   ['#/queues?job=job-1', 'Retry this job'],
   ['#/bridges', 'retrying in'],
   ['#/quotas', 'pump <b>7</b>'],
@@ -72,7 +72,7 @@ inBrowser('each page', () => {
 inBrowser('the dashboard', () => {
   const desk = { width: 1280, theme: 'light' } as const;
 
-  test('contains no route of /api/v1', () => {
+  test('uses only /api/v2', () => {
     expect(new Set(builtScript().match(/\/api\/v\d+/g))).toEqual(new Set(['/api/v2']));
   });
 

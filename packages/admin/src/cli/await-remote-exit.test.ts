@@ -6,7 +6,7 @@ import { awaitRemoteExit } from './await-remote-exit.js';
 type Poll = Error | { node: number; pid?: number; checks?: object; items?: object[]; unreachableNodes?: object[] };
 
 const STOPPING = { node: 3, checks: { process: { ok: false } } };
-const SEEN_BY_PEER = { node: 1, items: [{ nodeId: 3, message: 'not ready: process: it is stopping' }] };
+const SEEN_BY_PEER = { node: 1, items: [{ nodeId: 3, state: { phase: 'stopping' } }] };
 const NO_BACKEND = new ForeignResponse('http://proxy', 503);
 const unreachable = (reason: string) => ({ node: 1, unreachableNodes: [{ nodeId: 3, reason }] });
 

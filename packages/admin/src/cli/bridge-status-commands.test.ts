@@ -1,27 +1,30 @@
 import { expect, it } from '@jest/globals';
 import { allBridges } from './bridge-status-commands.js';
 
-it('names a queue without a bridge and its commands, unless a node of an earlier version runs that bridge', () => {
+it('names a queue without a bridge and its commands, unless another node runs that bridge', () => {
   const cloud = { name: 'cloud', filters: ['s/#'], queued: 100, behindMs: 5000, isGrowing: false };
   const holder = { node: 1, bridges: [], orphaned: [cloud] };
   expect(allBridges({ answers: [], bridges: [holder] }, [])).toMatchObject([
-    { ...cloud, state: 'orphaned', say: expect.stringMatching(/up to 100 .*deliver cloud --to.*discard cloud/) },
+    {
+      item: { name: 'cloud', topicFilters: ['s/#'], queuedMessages: 100 },
+      line: expect.stringMatching(/up to 100 .*deliver cloud --to.*discard cloud/),
+    },
   ]);
-  const earlier = { node: 2, bridges: [{ name: 'cloud', state: 'connected', behindMs: 0, refused: 0 } as const] };
-  expect(allBridges({ answers: [], bridges: [holder, earlier] }, [])).toMatchObject([{ state: 'connected' }]);
+  const runner = { node: 2, bridges: [{ name: 'cloud', state: 'connected', behindMs: 0, refused: 0 } as const] };
+  expect(allBridges({ answers: [], bridges: [holder, runner] }, [])).toMatchObject([{ item: { status: 'connected' } }]);
 });
 
 it('names the dead letters of a removed bridge whose queue is empty', () => {
   const cloud = { name: 'cloud', filters: [], queued: 0, behindMs: 0, isGrowing: false, deadLetters: 3 };
   const [row] = allBridges({ answers: [], bridges: [{ node: 1, bridges: [], orphaned: [cloud] }] }, []);
-  expect(row?.say).toMatch(/^cloud {2}not configured {2}it has 3 dead letters: `bridges deliver cloud/);
+  expect(row?.line).toMatch(/^cloud {2}not configured {2}it has 3 dead letters: `bridges deliver cloud/);
 });
 
 it('names bridges that no node runs, as on a partitioned node', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
   expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toMatchObject([
-    { name: 'cloud', say: 'cloud  not running on any reachable node; see `nodes list`' },
-    { ...erp, node: 1, nodeId: 1, say: 'erp  connected  lag 0 s' },
+    { item: { name: 'cloud' }, line: 'cloud  not running on any reachable node; see `nodes list`' },
+    { item: { name: 'erp', status: 'connected', nodeId: 1 }, line: 'erp  connected  lag 0 s' },
   ]);
   expect(allBridges({ answers: [] }, ['cloud'])).toHaveLength(1);
   expect(allBridges({ answers: [] }, [])).toEqual([]);
@@ -31,8 +34,8 @@ it('names the command that ends a hold, a busy topic, and skipped repeats', () =
   const erp = { name: 'erp', state: 'held', nextMs: 2000, why: 'status 400', behindMs: 0, refused: 20 } as const;
   const more = { heldMessages: 9, busyTopic: 'a/door', duplicateMessagesSinceStart: 4 };
   const [row] = allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [{ ...erp, ...more }] }] }, []);
-  expect(row).toMatchObject(more);
-  expect(row?.say).toMatch(/wait behind "a\/door" {2}4 repeats skipped {2}status 400 {2}9 held: `bridges reject erp`/);
+  expect(row?.item).toMatchObject(more);
+  expect(row?.line).toMatch(/wait behind "a\/door" {2}4 repeats skipped {2}status 400 {2}9 held: `bridges reject erp`/);
 });
 
 it('shows what a target lacks besides the queue', () => {
@@ -45,9 +48,9 @@ it('shows what a target lacks besides the queue', () => {
     skippedRetainedTopics: ['a b'],
   };
   const cloud = { name: 'cloud', state: 'connected', behindMs: 0, refused: 0, ...shortfall } as const;
-  const say =
+  const line =
     'cloud  connected  lag 0 s  5 waiting at QoS 0  7 dropped at QoS 0  2 dropped as loops  3 expired  1 retained topic skipped: "a b"';
   expect(allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [cloud] }] }, [])).toMatchObject([
-    { ...shortfall, say },
+    { item: shortfall, line },
   ]);
 });

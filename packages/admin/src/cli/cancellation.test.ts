@@ -12,7 +12,7 @@ function interrupt(typed: string, run: () => Promise<string>): Promise<string> |
 it('a waiting command ends at once, and says whether it may have changed something', async () => {
   const never = () => new Promise<string>(() => {});
   await expect(interrupt('users list', never)).rejects.toThrow('interrupted; nothing was changed');
-  await expect(interrupt('brokers remove <node>', never)).rejects.toMatchObject({
+  await expect(interrupt('nodes delete <node>', never)).rejects.toMatchObject({
     code: 'INTERRUPTED',
     message: expect.stringContaining('may still take effect'),
   });

@@ -1,15 +1,22 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
+import { nodeStateText } from '../../test/node-states.js';
 import { aboveAverage } from '../operations/client-balance.js';
 import { balanceClients } from './rebalance-clients.js';
 
-const broker = (node: number, clients: number, state = 'serves') => ({ node, clients, state });
+const broker = (node: number, clients: number, { acceptsClients = true } = {}) => ({
+  node,
+  clients,
+  nodeState: nodeStateText({ acceptsClients }),
+});
 
 it('disconnects the clients that a node has above the average of the accepting nodes', () => {
   expect(aboveAverage([broker(1, 10), broker(2, 5), broker(3, 0)])).toEqual(new Map([[1, 5]]));
   expect(aboveAverage([broker(1, 3), broker(2, 4), broker(3, 4)])).toEqual(new Map()); // the best possible result
-  expect(aboveAverage([broker(1, 9), broker(2, 1, 'standing by: drained'), broker(3, 1)])).toEqual(new Map([[1, 4]]));
+  expect(aboveAverage([broker(1, 9), broker(2, 1, { acceptsClients: false }), broker(3, 1)])).toEqual(
+    new Map([[1, 4]]),
+  );
   expect(aboveAverage([])).toEqual(new Map());
 });
 

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { offlineAdvice, type ServerStatus } from '@robustmq/roles';
+import { type NodeState, offlineAdvice, type ServerStatus } from '@robustmq/roles';
+import { nodeStateText } from '../../test/node-states.js';
 import { formatStatus } from './status-command.js';
 
 const READY: ServerStatus = {
@@ -18,7 +19,8 @@ const READY: ServerStatus = {
   health: { status: 'ready', checks: { storage: { ok: true } } },
 };
 
-const NOW_MS = new Date(2026, 11, 22, 2, 18).getTime();
+const NOW_MS = Date.UTC(2026, 11, 22, 2, 18);
+const inPhase = (phase: NodeState['phase']): NodeState => JSON.parse(nodeStateText({ phase }));
 const first = (change: Partial<ServerStatus>) => formatStatus({ ...READY, ...change }, NOW_MS)[0];
 
 it('describes a ready server in seven lines', () => {
@@ -55,18 +57,25 @@ it('starts with the current activity of a server that is not ready', () => {
   const unready = { status: 'not ready', checks: { metadata: { ok: false, reason: 'no leader' } } } as const;
   const stopping = { status: 'not ready', checks: { process: { ok: false, reason: 'it is stopping' } } } as const;
   const activity = 'standing by: node 3 is the broker';
-  expect(first({ activity, health: waits, activeBroker: { node: 3, mqtt: 'h:1883' } })).toBe(
+  const state = inPhase('standby');
+  expect(first({ state, activity, health: waits, activeBroker: { node: 3, mqtt: 'h:1883' } })).toBe(
     'standby; node 3 is the active broker (h:1883)',
   );
-  expect(first({ activity, health: waits })).toBe('standby; node 3 is the broker');
-  expect(first({ activity, health: unready })).toBe('not ready; no leader');
+  expect(first({ state, activity, health: waits })).toBe('standby; node 3 is the broker');
+  expect(first({ state, activity, health: unready })).toBe('not ready; no leader');
   const cannotCheck = 'standing by: cannot check which nodes are brokers: The time limit passed.';
-  expect(first({ activity: cannotCheck, health: unready })).toBe('not ready; no leader');
-  expect(first({ activity: 'starting meta', waitingFor: 'waiting for node 2 (h:1)', health: unready })).toBe(
-    'starting meta; waiting for node 2 (h:1)',
-  );
+  expect(first({ state, activity: cannotCheck, health: unready })).toBe('not ready; no leader');
+  expect(
+    first({
+      state: inPhase('starting'),
+      activity: 'starting meta',
+      waitingFor: 'waiting for node 2 (h:1)',
+      health: unready,
+    }),
+  ).toBe('starting meta; waiting for node 2 (h:1)');
   expect(first({ activity: 'closing broker', health: stopping })).toBe('stopping (closing broker)');
-  expect(formatStatus({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
+  const starting = { ...READY, state: inPhase('starting'), activity: 'starting meta', health: unready };
+  expect(formatStatus(starting, NOW_MS)).toContain('  metadata: no leader');
 });
 
 it('gives the cause and remedy of failing writes in the first line, whether or not the node is ready', () => {
@@ -85,7 +94,7 @@ it('gives the cause and remedy of failing writes in the first line, whether or n
   } as const;
   expect(first({ health })).toBe('ready, with 1 problem: it is full. Free space');
   expect(first({ health, silentNodes: [{ node: 3, since: new Date(NOW_MS).toISOString() }] })).toBe(
-    'ready, with 2 problems: it is full. Free space. Also: node 3 unreachable since 02:18 (0 min)',
+    'ready, with 2 problems: it is full. Free space. Also: node 3 unreachable since 2026-12-22T02:18:00Z (0 min)',
   );
 });
 
@@ -100,27 +109,29 @@ it('wraps no line for a terminal that reports 0 columns', () => {
 it('names in the first line the unreachable nodes, the start of the outage, and a remedy', () => {
   const silent = (node: number, ...since: [day: number, hour: number]) => {
     const [day, hour] = since;
-    return { node, since: new Date(2026, 11, day, hour, 14).toISOString() };
+    return { node, since: new Date(Date.UTC(2026, 11, day, hour, 14)).toISOString() };
   };
   expect(first({ silentNodes: [] })).toBe('ready');
   expect(first({ silentNodes: [silent(3, 22, 2)] })).toBe(
-    'ready, with 1 problem: node 3 unreachable since 02:14 (4 min). If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost; run `nodes delete 3` if node 3 will not return',
+    'ready, with 1 problem: node 3 unreachable since 2026-12-22T02:14:00Z (4 min). If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost; run `nodes delete 3` if node 3 will not return',
   );
   const four = [silent(2, 21, 23), silent(3, 20, 9), silent(4, 1, 9), silent(5, 22, 2)];
   expect(first({ silentNodes: four })).toMatch(
-    /^ready, with 4 problems: node 2 unreachable since 2026-12-21 23:14 \(3 h\), node 3 unreachable since 2026-12-20 09:14 \(41 h\), node 4 unreachable since 2026-12-01 09:14 \(20 days\), 1 more \(`nodes list`\)\. Check the network of running nodes/,
+    /^ready, with 4 problems: node 2 unreachable since 2026-12-21T23:14:00Z \(3 h\), node 3 unreachable since 2026-12-20T09:14:00Z \(41 h\), node 4 unreachable since 2026-12-01T09:14:00Z \(20 days\), 1 more \(`nodes list`\)\. Check the network of running nodes/,
   );
 });
 
 it('counts the server processes, and names the one that was replaced last', () => {
   const listener = { state: 'listens', clients: 5, cpuSeconds: 1, restarts: 0, lastEnd: undefined } as const;
   const one = { ...listener, name: 'listener process 1' };
-  const atMs = new Date(2026, 11, 22, 2, 14).getTime();
+  const atMs = Date.UTC(2026, 11, 22, 2, 14);
   const two = { ...listener, name: 'listener process 2', restarts: 1, lastEnd: { atMs, how: 'killed by SIGKILL' } };
   const cores = (processes: NonNullable<ServerStatus['processes']>) =>
     formatStatus({ ...READY, processes }, NOW_MS).find((line) => line.includes('Cores'));
   expect(cores([one])).toMatch(/ 2 processes$/);
-  expect(cores([one, two])).toContain('3 processes; listener process 2 was replaced at 02:14 (killed by SIGKILL)');
+  expect(cores([one, two])).toContain(
+    '3 processes; listener process 2 was replaced at 2026-12-22T02:14:00Z (killed by SIGKILL)',
+  );
 });
 
 it('shows since when each stream is active, and why a change is pending', () => {
@@ -129,7 +140,7 @@ it('shows since when each stream is active, and why a change is pending', () => 
     formatStatus({ ...READY, streams }, NOW_MS).slice(4, -3);
   const pending = { changes: ['add x'], reason: 'node 3 has other streams' };
   expect(shown({ active: [{ ...logs, sinceMs: NOW_MS - 60_000 }], pending, previousVersion: [] })).toEqual([
-    '  Streams    logs (logs/#) is active since 02:17',
+    '  Streams    logs (logs/#) is active since 2026-12-22T02:17:00Z',
     '             a change is pending (add x): node 3 has other streams',
   ]);
   expect(shown({ active: [{ ...logs, name: 'refused', topicFilter: '$refused/#' }], previousVersion: [] })).toEqual([
@@ -169,17 +180,17 @@ it('shows a backlog with its command, and the nodes that did not report theirs',
   const size = { messages: 1240, bytes: 2048, isEstimated: true, oldestMessageAgeMs: 90_000 };
   const items = [{ kind: 'session', name: 'phone', ...size, advice: 'Delete it', command: 'delete phone' } as const];
   const backlogs = { items, unreachableNodes: [{ nodeId: 3, reason: 'timeout' }] };
-  expect(formatStatus({ ...READY, backlogs }, NOW_MS).slice(4, 7)).toEqual([
+  const health = { status: 'ready', checks: { disk: { ok: true, degraded: true, detail: 'nearly full' } } } as const;
+  expect(formatStatus({ ...READY, backlogs, health }, NOW_MS).slice(4, 7)).toEqual([
     '  Backlog    Largest and oldest backlog: session "phone", about 2 KiB in 1,240 messages, waiting for 90 s. Delete it:',
     '             delete phone',
     '             without the backlogs on node 3',
   ]);
 });
 
-const onTerminal = (change: Partial<ServerStatus>) =>
-  formatStatus({ ...READY, ...change }, NOW_MS, { isConcise: true }).join('\n');
+const textOf = (change: Partial<ServerStatus>) => formatStatus({ ...READY, ...change }, NOW_MS).join('\n');
 
-it('on a terminal, states a failed node and its remedy once, and keeps the other findings', () => {
+it('states a failed node and its remedy once, and keeps the other findings', () => {
   const detail = 'node 3 is unreachable; 5 segments are under-replicated. Start or replace the missing node';
   const tolerance = {
     toleratedNodeFailures: 0,
@@ -195,28 +206,28 @@ it('on a terminal, states a failed node and its remedy once, and keeps the other
     faultTolerance: { ...tolerance, message: 'None.', recommendations },
   };
   const cluster = { ok: true, degraded: true, detail } as const;
-  const text = onTerminal({ ...failed, health: { status: 'ready', checks: { cluster } } });
+  const text = textOf({ ...failed, health: { status: 'ready', checks: { cluster } } });
   expect(text.match(/unreachable|nodes delete|replace/g)).toEqual(['unreachable', 'replace', 'nodes delete']);
   expect(text).toMatch(/Check the disks of node 2.*cluster: 5 segments are under-replicated$/s);
 
   const checks = { cluster, dns: { ...cluster, detail: 'slow lookups' } };
-  const worse = onTerminal({ ...failed, health: { status: 'ready', checks } });
+  const worse = textOf({ ...failed, health: { status: 'ready', checks } });
   expect(worse.match(/slow lookups|nodes delete/g)).toEqual(['slow lookups', 'nodes delete']);
 });
 
 it('names the dead letters that take space, and offers to delete them when it is short', () => {
   const owners = [{ kind: 'bridge', name: 'erp', messages: 1200 } as const];
   const backlogs = { items: [], unreachableNodes: [], deadLetters: { bytes: 2 ** 30, owners, command: 'dismiss' } };
-  expect(onTerminal({ backlogs })).toContain('take about 1 GiB, including 1,200 of the bridge "erp"\n  Clients');
+  expect(textOf({ backlogs })).toContain('take about 1 GiB, including 1,200 of the bridge "erp"\n  Clients');
   const disk = { ok: true, degraded: true, detail: 'nearly full' } as const;
-  expect(onTerminal({ backlogs, health: { status: 'ready', checks: { disk } } })).toMatch(/them all:\s+dismiss/);
+  expect(textOf({ backlogs, health: { status: 'ready', checks: { disk } } })).toMatch(/them all:\s+dismiss/);
 });
 
-it('on a terminal, offers to delete a backlog only when space is short', () => {
+it('offers to delete a backlog only when space is short', () => {
   const size = { messages: 1, bytes: 2, isEstimated: false, oldestMessageAgeMs: 83_000 };
   const items = [{ kind: 'session', name: 'phone', ...size, advice: 'Delete it', command: 'delete phone' } as const];
   const backlogs = { items, unreachableNodes: [] };
-  expect(onTerminal({ backlogs })).toContain('waiting for 83 s. Let its client catch up\n  Clients');
+  expect(textOf({ backlogs })).toContain('waiting for 83 s. Let its client catch up\n  Clients');
   const disk = { ok: true, degraded: true, detail: 'nearly full' } as const;
-  expect(onTerminal({ backlogs, health: { status: 'ready', checks: { disk } } })).toContain('delete phone');
+  expect(textOf({ backlogs, health: { status: 'ready', checks: { disk } } })).toContain('delete phone');
 });
