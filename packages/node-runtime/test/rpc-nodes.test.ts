@@ -54,12 +54,10 @@ it.each([
 });
 
 it.each([
-  [status.FAILED_PRECONDITION, 'it is still starting', 'starting'],
-  [status.FAILED_PRECONDITION, 'its version does not support this query', 'unsupported'],
   [status.FAILED_PRECONDITION, 'it does not have the broker role', undefined],
   [status.UNIMPLEMENTED, '', 'unsupported'],
   [status.UNAUTHENTICATED, 'any words', 'unauthenticated'],
-])('recognizes status %d "%s" of a release that sends no code', async (code, details, failure) => {
+])('recognizes status %d "%s" without a failure code', async (code, details, failure) => {
   const ask = (_: unknown, answer: (error: Partial<ServerErrorResponse>) => void) => answer({ code, details });
   expect(await errorFrom({ ask })).toMatchObject({ failure });
 });

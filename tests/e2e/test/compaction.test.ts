@@ -44,7 +44,9 @@ afterEach(cleanUp);
       return isCompacted && (await health()).includes("clients delete 'old archive'");
     });
     leaveFree(join(disk, 'other'), 72 * MiB); // above the reserve, but appends resume only at 80 MiB
-    await until(async () => JSON.parse((await run('status')).stdout).backlogs.items[0]?.name === 'old archive');
+    await until(
+      async () => JSON.parse((await run('status', '--json')).stdout).backlogs.items[0]?.name === 'old archive',
+    );
 
     expect(await run('clients', 'delete', 'old archive')).toMatchObject({ code: 0 });
     await until(async () => !(await health()).includes('rejects appends'));

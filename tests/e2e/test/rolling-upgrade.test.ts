@@ -10,7 +10,7 @@ import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
 /** A node that shuts down disconnects its clients at once. */
-const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
+const SETTINGS = { 'mqtt.cluster.drain_delay': '0s' };
 const WORKER = { ...DASHBOARD, clientId: 'worker' };
 
 const launcher = launcherOf(PREVIOUS_RELEASE) ?? '';

@@ -13,7 +13,7 @@ import { freePort, repositoryRoot, runCommand, ServerProcess } from '../src/serv
 import { ServingTogether } from '../src/serving-together.js';
 
 /** Topics that must not be reported are published every 100 ms, so a busy machine has a wide margin. */
-const WATCH = { 'mqtt.topics.watch': '["cellar/# silent=5s"]', 'mqtt.cluster.drain_delay_seconds': '0' };
+const WATCH = { 'mqtt.topics.watch': '["cellar/# silent=5s"]', 'mqtt.cluster.drain_delay': '0s' };
 const [FREEZER, DOOR] = ['cellar/freezer/temperature', 'cellar/door'];
 const TIMEOUT_MS = 180_000;
 
@@ -81,14 +81,16 @@ itWith('mosquitto', 'forwarding alarms to Mosquitto')(
     expect(await (await fetch(`http://${http}/metrics`)).text()).toMatch(/^mqtt_silent_topics\{.*\} 1$/m);
     expect([gateway.connected, ...[...everything.keys()].sort()]).toEqual([true, DOOR, FREEZER]);
 
-    await output(dataPath, 'backup', 'create', '--to', join(directory, 'backup'));
+    await output(dataPath, 'backups', 'add', '--to', join(directory, 'backup'));
     expect(await server.end()).toBe(0);
     await rm(dataPath, { recursive: true });
     await output(dataPath, 'restore', '--take-over', '--from', join(directory, 'backup'));
     const restarted = await start();
     publishRegularly(await device(restarted.url, 'gateway'), DOOR);
-    await until(async () => (await silentAt(dataPath)).silent > 0);
-    expect((await silentAt(dataPath)).items).toMatchObject([{ clientId: 'gateway', topics: [{ topic: FREEZER }] }]);
+    await until(async () => (await silentAt(dataPath)).silentWatchedTopicCount > 0);
+    expect((await silentAt(dataPath)).items).toMatchObject([
+      { publisherClientId: 'gateway', topics: [{ topic: FREEZER }] },
+    ]);
     expect(await output(dataPath, 'silent', 'forget', 'cellar/freezer/#')).toContain('Forgot 1 topic.');
     await until(() => phone.get(`$silent/${FREEZER}`) === '');
     // The door counts as watched from the next sweep.
@@ -116,9 +118,9 @@ it(
     }
     await until(() => alarms.has(`$silent/${FREEZER}`));
     const reported = {
-      silent: 1,
-      items: [{ clientId: 'gateway', topicCount: 1, topics: [{ topic: FREEZER }] }],
-      missing: [],
+      silentWatchedTopicCount: 1,
+      items: [{ publisherClientId: 'gateway', topicCount: 1, topics: [{ topic: FREEZER }] }],
+      unreachableNodes: [],
     };
     for (const node of [1, 3]) expect(await silentAt(cluster.pathOf(node))).toMatchObject(reported);
     expect([...alarms.keys()]).toEqual([`$silent/${FREEZER}`]);
@@ -130,7 +132,7 @@ it(
     await cluster.run(1, WATCH);
     publishRegularly(await device(cluster.urlOf(3), 'gateway'), FREEZER);
     await until(() => alarms.get(`$silent/${FREEZER}`) === '');
-    await until(async () => (await silentAt(cluster.pathOf(2))).silent === 0);
+    await until(async () => (await silentAt(cluster.pathOf(2))).silentWatchedTopicCount === 0);
     expect([...everything.keys()].sort()).toEqual([DOOR, FREEZER]);
   },
   TIMEOUT_MS,

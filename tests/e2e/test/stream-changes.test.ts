@@ -19,7 +19,7 @@ interface StreamsStatus {
 }
 
 const NODES = [1, 2, 3];
-const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
+const SETTINGS = { 'mqtt.cluster.drain_delay': '0s' };
 
 const launcher = launcherOf(PREVIOUS_RELEASE);
 

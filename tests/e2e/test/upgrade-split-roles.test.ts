@@ -21,7 +21,7 @@ const MACHINES = [
   [2, 5],
   [3, 6, 8],
 ];
-const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0', 'journal.compaction_interval': '2s' };
+const SETTINGS = { 'mqtt.cluster.drain_delay': '0s', 'journal.compaction_interval': '2s' };
 const JOBS = ['a', 'b', 'c', 'd', 'e'];
 /** Compaction removes at least half of this, because a round starts after 16 MiB. */
 const TRAFFIC_MIB = 40;
