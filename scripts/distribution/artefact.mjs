@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { PACKAGED } from '../../tools/api-docs/intended-use.mjs';
 import { manifest, root, run } from '../run.mjs';
 import { packagesIn, writeThirdParty } from '../third-party.mjs';
 import { completeManual } from './archive-links.mjs';
@@ -52,7 +53,7 @@ export async function writeArtefact(folder, { platform, withNode = false } = {})
     'ARCHITECTURE.md',
     'CONTRIBUTING.md',
     ...(includesWindows ? ['exec.cmd'] : []),
-    ...PACKAGES.map((name) => `packages/${name}/README.md`),
+    ...new Set(PACKAGED.map((path) => `packages/${path.split('/')[0]}/README.md`)),
   ])
     cpSync(join(root, part), join(folder, part), { recursive: true });
   addExamples(root, folder);

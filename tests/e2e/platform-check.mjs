@@ -130,18 +130,21 @@ const CHECKS = {
   },
 
   async disk(directory) {
-    const disk = (await library('wal')).nodeDisk();
-    const lock = await disk.lock(directory);
-    await assert.rejects(disk.lock(directory), { code: 'DIRECTORY_IN_USE' });
-    await lock.release();
-    const [draft, target] = ['draft', 'target'].map((name) => join(directory, name));
-    for (const file of [draft, target]) fs.writeFileSync(file, file);
-    // A virus scanner has the target open during the first attempt.
-    const scanner = await fs.promises.open(target);
+    const { startMeta } = await library('meta-raft');
+    // A virus scanner has the target open during the first attempt to replace a file.
+    const scanned = new Set();
     const { rename } = fs.promises;
-    fs.promises.rename = (from, to) => rename(from, to).finally(() => scanner.close());
-    await disk.rename(draft, target);
-    assert.equal(fs.readFileSync(target, 'utf8'), draft);
+    fs.promises.rename = async (from, to) => {
+      if (scanned.has(to) || !fs.statSync(from).isFile()) return await rename(from, to);
+      scanned.add(to);
+      const scanner = await fs.promises.open(to, 'a');
+      await rename(from, to).finally(() => scanner.close());
+    };
+    const meta = await startMeta({ directory });
+    fs.promises.rename = rename;
+    assert(scanned.size > 0);
+    await assert.rejects(startMeta({ directory }), { code: 'DIRECTORY_IN_USE' });
+    await meta.close();
   },
 };
 

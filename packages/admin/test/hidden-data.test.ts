@@ -24,7 +24,7 @@ it.each([
   const settings = { ...SECRETS, 'bridges.cloud.url': 'mqtt://127.0.0.1:1', 'bridges.cloud.username': 'site' };
   await using api = await DashboardFixture.start({
     set: [...Object.entries(settings).map((setting) => setting.join('=')), 'bridges.cloud.out=["cloud/#"]'],
-    broker: { engine: { streams: ['logs logs/#'], shareGroups: ['logs max_deliveries=1'] } },
+    broker: { engine: { streams: ['logs logs/#'], queues: { logs: { deliveriesMax: 1 } } } },
   });
   await api.logIn();
   const { token } = (await api.call({ method: 'POST', path: '/api-tokens' }, { name: 'ci', role: 'view' })).body;

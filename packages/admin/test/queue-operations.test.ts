@@ -282,7 +282,9 @@ it("draws an offline client with its own queued messages, without another client
 it.each([false, true])(
   'refuses mistakes, and changes that the configuration would undo (dry run: %s)',
   async (dryRun) => {
-    await using api = await DashboardFixture.start({ broker: { engine: { shareGroups: ['workers filter=jobs/#'] } } });
+    await using api = await DashboardFixture.start({
+      broker: { engine: { queues: { workers: { filter: 'jobs/#', deliveriesMax: null, retryDelayMs: null } } } },
+    });
     await api.logIn();
     for (const [operation, input, status] of [
       [declareQueue, { group: 'new' }, 400],

@@ -8,7 +8,7 @@
 //   - Only an expired message is discarded, and no expired message is delivered.
 //   - A database gets a stream's message once.
 
-import { topicMatches } from '@robustmq/mqtt-broker/client';
+import { topicMatches } from '@robustmq/mqtt-broker/client/internal';
 import { at } from '@robustmq/stdx/at';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { BridgeSettings, StartBridgesDeps } from '../src/index.js';

@@ -51,7 +51,7 @@ export class RejoiningBroker {
   ) {
     this.#options = options;
     this.#clock = clock;
-    this.#failures = new RateLimitedLog(clock, logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(clock, logger, { level: 'error' });
     this.#closed = closed;
     this.workers = new WorkerSet({ clock, logger, withHost: (act) => this.call(({ workerHost }) => act(workerHost)) });
     onAbort(closed, () => this.#wake());
@@ -145,9 +145,7 @@ export class RejoiningBroker {
       ...this.#options,
       auth: { ...auth, acl: { ...auth?.acl, rules: [...changes.rules] } },
       limits: Object.fromEntries(merged),
-      ...((changes.shareGroups ?? changes.queues) && {
-        engine: { ...engine, shareGroups: [...(changes.shareGroups ?? [])], queues: { ...changes.queues } },
-      }),
+      ...(changes.queues && { engine: { ...engine, queues: { ...changes.queues } } }),
     };
   }
 

@@ -4,7 +4,7 @@ import * as client from '../src/client/index.js';
 const meta = { range: jest.fn() } as never;
 const deps = {} as never;
 const loss = { nodes: [2], survivor: 1, nowMs: 1 };
-const options = { clusterName: 'c', nodeId: 1, directory: '/d', directories: ['/d'], replicationFactor: 1, from: [] };
+const identity = { clusterName: 'c', nodeId: 1 };
 
 it.each<[string, (wrong: never) => Promise<unknown>]>([
   ['meta', client.listJournalNodes],
@@ -16,8 +16,8 @@ it.each<[string, (wrong: never) => Promise<unknown>]>([
   ['update', (update) => client.updateReplicationPolicy(meta, update)],
   ['nodes', (nodes) => client.previewNodeLoss(meta, { ...loss, nodes })],
   ['nowMs', (nowMs) => client.declareNodesLost(meta, { ...loss, nowMs })],
-  ['directory', (directory) => client.restoreJournal(meta, { ...options, directory }, deps)],
-  ['directories', (directories) => client.inspectJournal({ ...options, directories }, deps)],
+  ['directory', (directory) => client.restoreJournal(meta, { ...identity, directory, replicationFactor: 1, from: [] }, deps)],
+  ['directories', (directories) => client.inspectJournal({ ...identity, directories }, deps)],
   ['options', (wrong) => client.repairJournal(wrong, deps)],
 ])('an administration function names a wrong %s', async (name, call) => {
   for (const wrong of [undefined, '', [null]])

@@ -32,8 +32,8 @@ async function restored(config: ShardConfig, offsets: readonly number[], ageMs =
     segmentBytes: 400,
     shard: () => ({ end, pages: pages() }),
   };
-  const options = { directory: '/restored', clusterName: 'robustmq', nodeId: 1, replicationFactor: 1 };
-  await restoreJournal(meta.connect(), { ...options, from: [], backup }, { disk, clock });
+  const options = { clusterName: 'robustmq', nodeId: 1 };
+  await restoreJournal(meta.connect(), { ...options, directory: '/restored', replicationFactor: 1, from: [], backup }, { disk, clock });
   const damage = await inspectJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
   expect(damage).toMatchObject([{ files: [], lost: [], isRefused: false }]);
   const journal = await world.start({ directory: '/restored' });

@@ -65,7 +65,7 @@ export async function restoreSnapshot(
 ): Promise<RestoredState> {
   const options = {
     ...checkOptions('options', given, { required: ['file'], optional: ['groups'] }),
-    ...resolveStoppedNode(given),
+    ...resolveStoppedNode('restoreSnapshot()', given, ['file']),
   };
   const { disk, prng } = resolveRepairDeps(overrides);
   const deps = { ...overrides, prng };

@@ -28,7 +28,7 @@ beforeEach(async () => {
 });
 afterEach(() => fs.rm(directory, { recursive: true }));
 
-const options = () => ({ nodeId: 1, clusterName: 'test', directory, backupSuffix: 'now' });
+const options = () => ({ nodeId: 1, clusterName: 'test', directory });
 const openLog = () => RaftLogStore.open({ directory: join(directory, 'raft-log') }, deps);
 const entry = (index: number, term: number): Entry => ({
   index,
@@ -87,21 +87,29 @@ describe('The repair of damaged metadata', () => {
   it('keeps the entries up to the damage, and counts the rest as lost', async () => {
     await stoppedNode([1], THREE_WRITES);
     await damage('entry 3');
-    expect(await repairMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 2 });
+    expect(await repairMetadata({ ...options(), backupSuffix: 'now' }, deps)).toMatchObject({
+      refusal: undefined,
+      lostChanges: 2,
+    });
     expect(await positions()).toEqual(['2/1']);
   });
 
   it('does not resurrect entries that a later leader overwrote', async () => {
     await stoppedNode([1], [...THREE_WRITES, { entries: [entry(2, 2)] }, { entries: [entry(3, 2)] }]);
     await fs.writeFile(join(directory, 'raft-log', 'checkpoint'), 'damaged');
-    expect(await repairMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 0 });
+    expect(await repairMetadata({ ...options(), backupSuffix: 'now' }, deps)).toMatchObject({
+      refusal: undefined,
+      lostChanges: 0,
+    });
     expect(await positions()).toEqual(['2/2', '3/2']);
   });
 
   it('rejects a cluster member, which may have acknowledged the lost entries', async () => {
     await stoppedNode([1, 2, 3], THREE_WRITES);
     await damage('entry 3');
-    expect((await repairMetadata(options(), deps)).refusal).toContain('member of a cluster with node 2, 3');
+    expect((await repairMetadata({ ...options(), backupSuffix: 'now' }, deps)).refusal).toContain(
+      'member of a cluster with node 2, 3',
+    );
     await expect(openLog()).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
@@ -109,13 +117,17 @@ describe('The repair of damaged metadata', () => {
     await stoppedNode([1, 2, 3], THREE_WRITES);
     await damage('entry 3');
     await fs.rm(join(directory, 'state'), { recursive: true });
-    expect((await repairMetadata(options(), deps)).refusal).toBe('both the log and the state are damaged');
+    expect((await repairMetadata({ ...options(), backupSuffix: 'now' }, deps)).refusal).toBe(
+      'both the log and the state are damaged',
+    );
     await expect(openLog()).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
   it('rejects a state that the compacted log cannot rebuild', async () => {
     await stoppedNode([1], [{ reset: { index: 9, term: 2 }, entries: [entry(10, 2)] }]);
-    expect((await repairMetadata(options(), deps)).refusal).toContain('the log does not go back far enough');
+    expect((await repairMetadata({ ...options(), backupSuffix: 'now' }, deps)).refusal).toContain(
+      'the log does not go back far enough',
+    );
   });
 });
 
@@ -123,7 +135,7 @@ describe('a missing log', () => {
   const withoutLog = async (voters: readonly number[]) => {
     await stoppedNode(voters, []);
     await fs.rm(join(directory, 'raft-log'), { recursive: true });
-    return await repairMetadata(options(), deps);
+    return await repairMetadata({ ...options(), backupSuffix: 'now' }, deps);
   };
 
   it('is rebuilt from the state of a single node, which may lack its last changes', async () => {

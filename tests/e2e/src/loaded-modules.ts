@@ -63,10 +63,9 @@ export function testLoadedModules(prefix: 'robustmq' | '@robustmq', installed: (
       import { MetaError as ClientError } from '${prefix}/meta-raft/client';
       import { createMemoryMeta } from '${prefix}/meta-raft/memory';
       import { createBroker, MqttError } from '${prefix}/mqtt-broker';
-      import { CodedError } from '${prefix}/stdx/coded-error';
       assert.equal(MetaError, ClientError);
       assert.throws(() => createMemoryMeta({ clock: 1 }), (error) => error.constructor === MetaError);
-      for (const { prototype } of [MetaError, MqttError]) assert.equal(Object.getPrototypeOf(prototype), CodedError.prototype);
+      assert.equal(Object.getPrototypeOf(MetaError), Object.getPrototypeOf(MqttError));
       await assert.rejects(createBroker({ auth: { jwt: { keyFile: 'key', algorithms: ['none'] } } }), MqttError);
       const broker = await createBroker();
       ${prefix === '@robustmq' ? "assert(broker.aedes instanceof (await import('aedes')).Aedes);" : ''}

@@ -222,14 +222,6 @@ export function testQuickStarts(project: () => string): void {
     expect(await run(await programOf('stdx'))).toBe('one second later, without waiting\n');
   }, 60_000);
 
-  it('wal; without the checkpoint the second run prints the frames of the first', async () => {
-    const program = await programOf('wal');
-    const forgetful = program.replace(/^await wal\.checkpoint.*$/m, '');
-    expect(await run(forgetful)).toBe('');
-    expect(await run(program)).toMatch(/^\d+ 1 hello world\n\d+ 1 fast\n$/);
-    expect(await run(program)).not.toContain('hello');
-  }, 60_000);
-
   it('mqtt-broker, which accepts connections and can be restarted', async () => {
     const program = await programOf('mqtt-broker');
     expect(await serve(anywhere(program), device)).toBe('sensors/1 21.5\n');

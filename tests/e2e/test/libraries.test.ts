@@ -78,7 +78,6 @@ it('Its types are complete: a strict program that checks them compiles, and gets
     import { createServer } from 'node:net';
     import { createBroker } from './lib/types/mqtt-broker.js';
     import { Aedes, type AuthenticateError, AuthErrorCode } from './lib/types/mqtt-broker/aedes.js';
-    export { loadRpcTls } from './lib/types/node-runtime/tls.js';
     export { connect } from './lib/types/mqtt-broker/client.js';
     export { startJournal } from './lib/types/journal-engine.js';
     const broker = await createBroker({ port: 0 });

@@ -114,7 +114,7 @@ export const addMember = defineOperation({
       );
     const occupant = await occupantOf(address, membership, context);
     assertAllowed(quorum.checkAddressIsFree(status, { id, address, occupant }));
-    await addLearner({ id, address }, leader, context).catch(asRefusal);
+    await addLearner({ id, address }, leader, { clock: context.clock }).catch(asRefusal);
     const peers = [...status.members, { id, address }].map((member) => `${member.id} = "${member.address}"`);
     return {
       message: `Node ${id} is a learner, and becomes a voter once it has caught up. Start it with an empty data_path, node_id = ${id}, meta.join = true and meta.peers = { ${peers.join(', ')} }.`,
@@ -241,7 +241,7 @@ export const getSnapshot = defineOperation({
   output: Download,
   run: async (_, context) => {
     const { leader } = await membershipWithLeader(context);
-    return { filename: 'metadata.snapshot', content: fetchSnapshot(leader, context) };
+    return { filename: 'metadata.snapshot', content: fetchSnapshot(leader, { clock: context.clock }) };
   },
   audit: () => 'saved a snapshot of the metadata',
 });

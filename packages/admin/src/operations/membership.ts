@@ -82,8 +82,9 @@ export async function removeFromMembers(node: number, services: Services<'metada
   // A leader that removes itself may stop before it responds.
   const successor = node === status.leader ? successorIn(status)?.progress?.endpoint : undefined;
   return (
-    (await removeMember(node, successor === undefined ? leader : at(successor), services).catch(asRefusal)) ===
-    'removed'
+    (await removeMember(node, successor === undefined ? leader : at(successor), { clock: services.clock }).catch(
+      asRefusal,
+    )) === 'removed'
   );
 }
 

@@ -1,4 +1,4 @@
-import type { BridgeSessions } from '@robustmq/mqtt-broker/client';
+import type { BridgeSessions } from '@robustmq/mqtt-broker/client/internal';
 
 /** Records QoS 1 and 2 messages that the bridge has neither forwarded nor stored as dead letters. */
 export type OnDiscarded = (why: Parameters<NonNullable<BridgeSessions['onDiscarded']>>[1], messages: number) => void;

@@ -1,7 +1,7 @@
 // A message keeps ageing while it waits in a bridge [MQTT-3.3.2-5]. Its deadline is noted when it arrives from the
 // local broker, and travels with the packet and every copy of it.
 
-import type { PublishPacket } from '@robustmq/mqtt-broker/client';
+import type { PublishPacket } from '@robustmq/mqtt-broker/client/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** The user property with a deadline in Unix milliseconds: in a dead letter, and beside `published-at`. */

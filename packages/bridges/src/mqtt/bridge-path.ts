@@ -11,8 +11,14 @@
 // Release 0.14 extends the path, and may rename the topic, but leaves the check as it is. A path that is longer than
 // its check says therefore counts unverified. Pure.
 
-import { BRIDGE_PATH, type Properties, type PublishPacket } from '@robustmq/mqtt-broker/client';
-import { BRIDGE_CHECK, bridgeChecksumOf, withoutBridgePath } from '@robustmq/mqtt-broker/client/internal';
+import type { Properties } from '@robustmq/mqtt-broker/client';
+import {
+  BRIDGE_CHECK,
+  BRIDGE_PATH,
+  bridgeChecksumOf,
+  type PublishPacket,
+  withoutBridgePath,
+} from '@robustmq/mqtt-broker/client/internal';
 
 const CHANGES_MAX = 16;
 /** Each new start multiplies the copies in a mesh. A change that keeps the topic is seldom a reply, so it gets few. */

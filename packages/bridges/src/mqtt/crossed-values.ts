@@ -9,7 +9,7 @@
 //
 // A wrong suspicion only repeats a value.
 
-import type { PublishPacket, RetainedState } from '@robustmq/mqtt-broker/client';
+import type { PublishPacket, RetainedState } from '@robustmq/mqtt-broker/client/internal';
 import { withoutBridgePath } from '@robustmq/mqtt-broker/client/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';

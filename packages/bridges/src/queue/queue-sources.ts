@@ -6,8 +6,7 @@
 //
 // A broker below feature level 7 would send the messages of a part twice, so parts exist only while none is listed.
 
-import { covers } from '@robustmq/mqtt-broker/client';
-import { overlaps } from '@robustmq/mqtt-broker/client/internal';
+import { covers, overlaps } from '@robustmq/mqtt-broker/client/internal';
 import type { QueuedFilter } from '../contract/queue-metadata-records.js';
 import { TopicRoutes } from '../contract/topic-routes.js';
 import type { LocalBroker } from './local-session.js';

@@ -7,7 +7,7 @@
 // A subscription identifier shows which subscription has delivered a copy. A user property would not do, because a
 // publisher could forge it. A copy without one is from a plain subscription.
 
-import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client/internal';
 import type { FilterSpan, QueuedFilter } from '../contract/queue-metadata-records.js';
 import { belongsToOlder } from './filter-history.js';
 import { identifierOf } from './local-session.js';

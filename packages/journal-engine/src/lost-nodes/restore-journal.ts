@@ -100,6 +100,16 @@ export async function restoreJournal(
   check.integer('replicationFactor', options.replicationFactor, { low: 1 });
   check.array('from', options.from);
   checkOptions(check, 'deps', deps, ['disk', 'clock']);
+  check.known('restoreJournal()', options, [
+    'directory',
+    'clusterName',
+    'nodeId',
+    'replicationFactor',
+    'from',
+    'backup',
+    'offsetGap',
+  ]);
+  check.known('deps', deps, ['disk', 'clock']);
   const { nodeId: node, directory } = options;
   const { disk, clock } = deps;
   const { incarnation, segmentsDirectory, walDirectory, lock } = await openJournalDirectory(disk, directory, options);

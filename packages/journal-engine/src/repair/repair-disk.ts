@@ -42,6 +42,8 @@ function checkArguments(options: JournalRepairOptions, deps: JournalRepairDeps):
   for (const path of check.array('directories', options.directories))
     check.nonEmptyString('one of the directories', path);
   checkOptions(check, 'deps', deps, ['disk', 'meta']);
+  check.known('the repair', options, ['clusterName', 'nodeId', 'directories', 'stamp']);
+  check.known('deps', deps, ['disk', 'meta']);
 }
 
 /** Reports the corruption in each directory, skipping missing ones. Throws like surveyDisk(). */

@@ -2,6 +2,7 @@
 
 import { type CallOptions, type ChannelCredentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
+import { check } from '../errors.js';
 import { ClusterClient, KVClient, MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
 import { CHANNEL_OPTIONS } from './endpoint-connections.js';
 import { channelCredentials } from './first-byte-timeout.js';
@@ -19,6 +20,7 @@ export interface MemberEndpoint {
 }
 
 export function checkEndpoint(endpoint: MemberEndpoint): MemberEndpoint {
+  check.known('an endpoint', endpoint, ['address', 'secret', 'credentials']);
   return checkOptions('endpoint', endpoint, { required: ['address'], optional: ['secret', 'credentials'] });
 }
 

@@ -11,7 +11,7 @@ import { keyFromText } from '../state/key-range.js';
 import { callMember, checkEndpoint, type MemberEndpoint } from './call-member.js';
 import { progressProbe } from './etcd-request-codec.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
-import { type ClockDeps, checkOptions, clockOf } from './option-types.js';
+import { type ClockDeps, checkAllOptions, clockOf } from './option-types.js';
 import { rpcErrorMessage } from './rpc-status.js';
 
 export interface MembershipQuery extends Omit<MemberEndpoint, 'address'> {
@@ -78,7 +78,7 @@ const CATCH_UP_MS = 3_000;
 
 /** Reads the members and their progress. Errors: INVALID_ARGUMENT, and UNAVAILABLE if no endpoint responds. */
 export async function fetchMembership(options: MembershipQuery, overrides: ClockDeps = {}): Promise<MembershipStatus> {
-  const query = checkOptions('options', options, {
+  const query = checkAllOptions('fetchMembership()', options, {
     required: ['endpoints'],
     optional: ['groups', 'secret', 'credentials'],
   });

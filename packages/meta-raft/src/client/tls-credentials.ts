@@ -7,6 +7,7 @@
 import { isIP } from 'node:net';
 import { type ConnectionOptions, connect, createSecureContext, type SecureContext } from 'node:tls';
 import { CallCredentials, ChannelCredentials, experimental } from '@grpc/grpc-js';
+import { check } from '../errors.js';
 import { checkOptions } from './option-types.js';
 
 export interface TlsFiles {
@@ -20,6 +21,7 @@ export interface TlsFiles {
 
 /** Creates channel credentials. Errors: INVALID_ARGUMENT, and Node's error if a certificate is unusable. */
 export function tlsCredentials(files: TlsFiles): ChannelCredentials {
+  check.known('tls', files, ['ca', 'cert', 'key']);
   const { ca, cert, key } = checkOptions('files', files, { optional: ['ca', 'cert', 'key'] });
   const context = createSecureContext({ ca, cert, key });
   const toNames = ChannelCredentials.createSsl(ca ?? null, key ?? null, cert ?? null);

@@ -49,6 +49,7 @@ export function resolveTls(
   }
   if (typeof tls !== 'object' || tls === null)
     throw new ArgumentChecks(invalid).error('tls', tls, "'from-secret' or the paths { ca, cert, key }");
+  new ArgumentChecks(invalid).known('tls', tls, ['ca', 'cert', 'key']);
   for (const name of ['ca', 'cert', 'key'] as const) {
     // The message omits the value, which may be a private key.
     if (typeof tls[name] !== 'string' || tls[name].includes('-----BEGIN'))

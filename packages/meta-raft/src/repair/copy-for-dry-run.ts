@@ -3,7 +3,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { copyFiles, type Disk } from '@robustmq/wal';
-import { checkOptions } from '../client/option-types.js';
+import { checkAllOptions } from '../client/option-types.js';
 import { GROUP_IDS, isGroupName } from '../driver/group-id.js';
 import { IDENTITY_FILE } from '../driver/node-identity-codec.js';
 import { MetaError } from '../errors.js';
@@ -19,7 +19,7 @@ export async function copyMetadata(
   options: { readonly from: string; readonly to: string },
   deps: { readonly disk?: Disk } = {},
 ): Promise<void> {
-  const { from, to } = checkOptions('options', options, { required: ['from', 'to'] });
+  const { from, to } = checkAllOptions('copyMetadata()', options, { required: ['from', 'to'] });
   const { disk } = resolveRepairDeps(deps);
   if (!(await disk.exists(`${from}/${IDENTITY_FILE}`)))
     throw new MetaError('DIRECTORY_MISMATCH', `${from} is not a metadata directory: it has no ${IDENTITY_FILE}.`);

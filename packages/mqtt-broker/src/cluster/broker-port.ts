@@ -65,6 +65,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   /** Starts listening. Errors: INVALID_ARGUMENT, and system errors such as EADDRINUSE. */
   static async open(options: BrokerPortOptions): Promise<BrokerPort> {
     const { host, port, tls, clock } = check.object('options', options);
+    check.known('BrokerPort.open()', options, ['host', 'port', 'tls', 'checksHostName', 'clock']);
     check.string('host', host ?? '');
     check.integer('port', typeof port === 'string' ? Number(port) : port, { high: 65_535 });
     if (tls !== undefined) check.object('tls', tls);

@@ -10,6 +10,7 @@ import { type LoggerOption, toLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
 import type { BrokerOptions } from '../api/options/options.js';
 import type { Broker } from '../broker.js';
+import { checkTestOptions } from '../composition-root/option-validation.js';
 import type { StartBrokerDeps } from '../composition-root/start-broker.js';
 import { startBroker } from '../composition-root/start-broker.js';
 import type { BrokerHooks } from '../connection/broker-hooks.js';
@@ -84,6 +85,7 @@ export class TestBroker implements AsyncDisposable {
 
   /** Starts the broker. Errors: those of startBroker(). */
   static async start(options: TestBrokerOptions = {}): Promise<TestBroker> {
+    checkTestOptions(options);
     const clock = options.clock ?? new ManualClock();
     const storage = options.storage ?? new MemoryShardStorage({ clock });
     const kept = { ...options, meta: options.meta ?? createMemoryMeta({ clock }) };

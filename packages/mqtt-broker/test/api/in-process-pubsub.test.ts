@@ -56,8 +56,8 @@ it('subscribe() is rejected without a topic filter', async () => {
 });
 
 it('A rejected message is logged, and does not crash an application that ignores the promise', async () => {
-  const warn = jest.fn();
-  await using broker = await TestBroker.start({ logger: { ...nullLogger, warn } });
+  const logError = jest.fn();
+  await using broker = await TestBroker.start({ logger: { ...nullLogger, error: logError } });
   const unhandled = jest.fn();
   process.on('unhandledRejection', unhandled);
   try {
@@ -68,7 +68,7 @@ it('A rejected message is logged, and does not crash an application that ignores
     process.off('unhandledRejection', unhandled);
   }
   const error = expect.stringMatching(/^publish\(\) to "devices\/a#": /);
-  expect(warn).toHaveBeenCalledWith({ error, times: 1 }, expect.stringMatching(/^publish\(\) was called with/));
+  expect(logError).toHaveBeenCalledWith({ error, times: 1 }, expect.stringMatching(/^publish\(\) was called with/));
 });
 
 it('null is an absent value', async () => {

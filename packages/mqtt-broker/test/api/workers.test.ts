@@ -293,12 +293,11 @@ it('lets a handler finish and publish while the broker closes', async () => {
   expect((await manualWorker({ concurrency: 2 })).started()).toBe('b');
 });
 
-it('warns of a mistaken filter, of an option in the spelling of the file, and of an entry that misses its queue', async () => {
-  await test.broker.work('email-jobs', 'mail/*', () => {}, Object({ max_deliveries: 3 }));
-  await test.broker.reconfigure({ rules: [], limits: {}, shareGroups: [{ group: 'email_jobs', consumers: ['ann'] }] });
+it('warns of a mistaken filter, and of an entry that misses its queue', async () => {
+  await test.broker.work('email-jobs', 'mail/*', () => {});
+  await test.broker.reconfigure({ rules: [], limits: {}, queues: { email_jobs: { consumers: ['ann'] } } });
   for (const text of [
     '*, which is not a wildcard',
-    'did you mean deliveriesMax?',
     'do not apply to the queue email-jobs',
   ])
     expect(warn).toHaveBeenCalledWith(expect.stringContaining(text));
@@ -307,10 +306,17 @@ it('warns of a mistaken filter, of an option in the spelling of the file, and of
 it('keeps the options that it does not name, and refuses mistakes', async () => {
   const { broker } = test;
   await work(() => {}, { deliveriesMax: 3 });
-  await work(() => {}, Object({ retryDelayMs: 50, concurency: 2 }));
+  await expect(work(() => {}, Object({ max_deliveries: 2 }))).rejects.toThrow('did you mean deliveriesMax?');
+  await work(() => {}, { retryDelayMs: 50 });
   expect(broker.admin.shareGroups.declaration('billing')).toMatchObject({ deliveriesMax: 3, retryDelayMs: 50 });
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('did you mean concurrency?'));
-  await broker.reconfigure({ rules: [], limits: {}, shareGroups: ['plain filter=a', 'full filter=a retry_delay=1s'] });
+  await broker.reconfigure({
+    rules: [],
+    limits: {},
+    queues: {
+      plain: { filter: 'a', deliveriesMax: null, retryDelayMs: null },
+      full: { filter: 'a', retryDelayMs: 1000, deliveriesMax: null },
+    },
+  });
   await broker.work('full', 'a', () => {}, { concurrency: 100 });
   for (const [code, ...args] of [
     ['INVALID_ARGUMENT', 'q', 'a'],

@@ -6,6 +6,7 @@ import { at } from '@robustmq/stdx/at';
 import { ALL, type Backlog, type Owed } from '../../src/operations/backlog/backlog.js';
 import { PacketType } from '../../src/protocol/packets.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
+import type { QueueOptions } from '../../src/sessions/routing/share-group-policy.js';
 import { decodeRecord } from '../../src/storage/log/message-inspection.js';
 import { TestBroker } from '../../src/testing/test-broker.js';
 
@@ -15,18 +16,18 @@ interface Reader {
   readonly filter: string;
   /** What its client does while the messages are published. Default: it is offline. */
   readonly client?: 'receives' | 'rejects';
-  readonly policy?: string;
+  readonly policy?: QueueOptions;
 }
 
 const GROUP = '$share/g/jobs/own';
-const RETRIES = 'g filter=jobs/own strategy=hash_topic max_deliveries=3 retry_delay=20s';
+const RETRIES: QueueOptions = { filter: 'jobs/own', strategy: 'hash_topic', deliveriesMax: 3, retryDelayMs: 20_000 };
 const READERS: readonly Reader[] = [
   { title: 'an offline session', kind: 'session', filter: 'jobs/own' },
   { title: 'a session with messages in flight', kind: 'session', filter: 'jobs/own', client: 'receives' },
   { title: 'a replay', kind: 'replay', filter: '$replay/earliest/jobs/own' },
   { title: 'a share group', kind: 'group', filter: GROUP },
   { title: 'a queue with jobs behind a retry', kind: 'queue', filter: GROUP, client: 'rejects', policy: RETRIES },
-  { title: 'dead letters', kind: 'deadLetters', filter: GROUP, client: 'rejects', policy: 'g max_deliveries=1' },
+  { title: 'dead letters', kind: 'deadLetters', filter: GROUP, client: 'rejects', policy: { deliveriesMax: 1 } },
 ];
 const PAYLOADS = ['0', '1', '2', '3', '4'];
 
@@ -70,7 +71,7 @@ describe.each(READERS)('The backlog of $title', ({ kind, filter, client: behavio
   };
 
   beforeEach(async () => {
-    test = await TestBroker.start({ engine: { streams: ['jobs jobs/#'], shareGroups: policy ? [policy] : [] } });
+    test = await TestBroker.start({ engine: { streams: ['jobs jobs/#'], queues: policy ? { g: policy } : {} } });
     const client = await connect(3);
     await client.subscribe(filter, { qos: 1 });
     if (behavior === undefined) client.disconnect();

@@ -11,12 +11,12 @@ import { TestBroker, type TestBrokerOptions } from '../../src/testing/test-broke
 import type { TestClient } from '../../src/testing/test-client.js';
 
 const GROUP = '$share/g/jobs/#';
-const LIMITED = ['g max_deliveries=3'];
+const LIMITED = { g: { deliveriesMax: 3 } };
 
 let test: TestBroker;
 
 async function start(options: TestBrokerOptions = {}): Promise<void> {
-  test = await TestBroker.start({ engine: { shareGroups: LIMITED }, ...options });
+  test = await TestBroker.start({ engine: { queues: LIMITED }, ...options });
 }
 
 afterEach(() => test.close());
@@ -123,7 +123,7 @@ describe('A dead letter', () => {
   });
 
   it('is not caused by an operator who disconnects the member', async () => {
-    await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
+    await start({ engine: { queues: { g: { deliveriesMax: 1 } } } });
     const worker = await subscriber('worker');
     await publish('jobs/1');
     await worker.receive('publish');
@@ -137,7 +137,7 @@ describe('A dead letter', () => {
     [ReasonCode.receiveMaximumExceeded, 0],
     [ReasonCode.quotaExceeded, 1],
   ])('after DISCONNECT with reason code %i is stored %i times', async (reasonCode, letters) => {
-    await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
+    await start({ engine: { queues: { g: { deliveriesMax: 1 } } } });
     const worker = await subscriber('worker');
     await publish('jobs/1');
     await worker.receive('publish');
@@ -203,7 +203,7 @@ describe('A dead letter', () => {
   it('has a stream while a group has a limit, unless one is configured [alone: peers keep their settings]', async () => {
     await start({ engine: { streams: ['refused old/#'] } });
     const streams = () => test.broker.streams.status.active.map(({ name }) => name);
-    const configure = (shareGroups: string[]) => test.broker.reconfigure({ rules: [], limits: {}, shareGroups });
+    const configure = (queues: Partial<typeof LIMITED>) => test.broker.reconfigure({ rules: [], limits: {}, queues });
     await expect(configure(LIMITED)).rejects.toThrow('conflicts with the stream refused (old/#)');
     await expect(resend()).rejects.toMatchObject({ code: 'STREAM_NOT_KEPT' });
     await test.broker.streams.set([]);
@@ -213,7 +213,7 @@ describe('A dead letter', () => {
     expect(streams()).toEqual(['dead']);
     await test.broker.streams.set([]);
     expect(streams()).toEqual(['refused']);
-    await configure([]);
+    await configure({});
     expect(streams()).toEqual([]);
   });
 });
@@ -328,10 +328,10 @@ it.each([
   ['round_robin', '$refused/#'],
   ['round_robin', '$refused/+/g/#'],
   ['hash_topic', '$refused/#'],
-])('A %s group on %s skips the dead letters that no member may read', async (strategy, filter) => {
+] as const)('A %s group on %s skips the dead letters that no member may read', async (strategy, filter) => {
   const rules = ['allow all client=worker #', 'allow subscribe $refused/#', 'allow subscribe jobs/open'];
   await start({
-    engine: { shareGroups: [...LIMITED, `audit strategy=${strategy}`] },
+    engine: { queues: { ...LIMITED, audit: { strategy } } },
     auth: { acl: { rules: [...rules, 'allow subscribe client=chief jobs/internal'] } },
   });
   const worker = await subscriber('worker');
@@ -352,7 +352,7 @@ it('A resend continues behind the dead letters that wait for a retry', async () 
   const worker = await subscriber('worker');
   await publish(...jobs(70));
   while ((await reject(worker)).length > 0);
-  await test.broker.admin.shareGroups.prepare(['g max_deliveries=3 retry_delay=10m'])();
+  await test.broker.admin.shareGroups.prepare({ g: { deliveriesMax: 3, retryDelayMs: 600_000 } })();
   await resend();
   const resent = [...(await reject(worker)), ...(await reject(worker)), ...(await reject(worker))];
   expect(topicsOf(resent)).toEqual(jobs(70));

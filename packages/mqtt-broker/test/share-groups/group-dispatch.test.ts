@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { EngineOptions } from '../../src/engine/contract/engine-options.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
+import type { ConfiguredQueues, QueueOptions } from '../../src/sessions/routing/share-group-policy.js';
 import { Cluster, hold, type Life } from '../support/cluster-fixture.js';
 import { durable } from '../support/engine-fixture.js';
 import type { ClientOptions, ScriptedClient } from '../support/scripted-client.js';
@@ -57,15 +58,15 @@ describe.each([
     join({ clientId, expirySeconds, acks: 'manual', ...options });
 
   /** Returns a function that lists the dead letters. An offline member keeps the group. */
-  async function limited(settings: string, ...others: string[]): Promise<() => string[]> {
-    await start(nodes, { shareGroups: [`g ${settings}`, ...others] });
+  async function limited(g: QueueOptions, others: ConfiguredQueues = {}): Promise<() => string[]> {
+    await start(nodes, { queues: { g, ...others } });
     await cluster.during((await join(durable('standby'))).disconnect());
     const { received } = await join({ clientId: 'operator' }, on(0), '$refused/#');
     return () => received.map(({ payload, properties }) => `${payload} ${properties?.userProperties?.join(' ')}`);
   }
 
   it('a message waits for its full member, while the others continue', async () => {
-    await start(nodes, { shareGroups: ['g strategy=hash_topic'] });
+    await start(nodes, { queues: { g: { strategy: 'hash_topic' } } });
     const [slow, fast] = [await worker('slow', { receiveMaximum: 1 }), await worker('fast', { acks: 'auto' })];
     const { sent, publish } = await devices('abcdefgh');
     await publish(3);
@@ -95,7 +96,7 @@ describe.each([
   });
 
   it('a timeout spares a member that makes progress, and reassigns only QoS 1', async () => {
-    await start(nodes, { shareGroups: ['g ack_timeout=1s'] });
+    await start(nodes, { queues: { g: { ackTimeoutMs: 1000 } } });
     const stuck = await worker('stuck');
     const { publish } = await devices('a');
     for (const qos of [1, 2, 1] as const) await publish(1, qos);
@@ -109,7 +110,7 @@ describe.each([
   });
 
   it('only the poison message becomes a dead letter, after it has failed alone', async () => {
-    const deadLetters = await limited('max_deliveries=2 strategy=hash_topic');
+    const deadLetters = await limited({ deliveriesMax: 2, strategy: 'hash_topic' });
     await (await devices('a')).publish(3);
     for (const expected of [['a0', 'a1', 'a2'], ['a0', 'a1', 'a2'], ['a0'], ['a0']]) {
       const crashing = await worker('w');
@@ -121,7 +122,7 @@ describe.each([
   });
 
   it('a poison message of another subscription does not count against a group message', async () => {
-    const deadLetters = await limited('max_deliveries=1');
+    const deadLetters = await limited({ deliveriesMax: 1 });
     const crashing = await worker('w');
     crashing.subscribe('other');
     await cluster.pass(50);
@@ -146,7 +147,7 @@ describe.each([
     ['other', ['x', 'a0']],
     ['$share/untimed/other', ['x']],
   ])('a member that hangs on %s neither keeps a suspect nor counts against it', async (filter, received) => {
-    const deadLetters = await limited('max_deliveries=1 ack_timeout=1s', 'untimed max_deliveries=1');
+    const deadLetters = await limited({ deliveriesMax: 1, ackTimeoutMs: 1000 }, { untimed: { deliveriesMax: 1 } });
     const first = await worker('w');
     await (await devices('a')).publish(2);
     await cluster.during(first.drop());
@@ -159,7 +160,7 @@ describe.each([
   });
 
   it('a message times out while it waits for a full window, unless the member makes progress', async () => {
-    const deadLetters = await limited('max_deliveries=1 ack_timeout=1s strategy=hash_topic');
+    const deadLetters = await limited({ deliveriesMax: 1, ackTimeoutMs: 1000, strategy: 'hash_topic' });
     const member = await busy('other', { receiveMaximum: 1 }, 3);
     await (await devices('a')).publish(1);
     await cluster.pass(1_100);
@@ -174,7 +175,7 @@ describe.each([
   });
 
   it('a key moves on when its member disconnects with a QoS 2 message', async () => {
-    const deadLetters = await limited('max_deliveries=1 strategy=hash_topic');
+    const deadLetters = await limited({ deliveriesMax: 1, strategy: 'hash_topic' });
     const first = await worker('first', { receiveMaximum: 1 });
     await (await devices('a')).publish(2, 2);
     await cluster.during(first.drop());
@@ -182,17 +183,20 @@ describe.each([
     expect(deadLetters()).toEqual(expirySeconds > 0 ? [] : [expect.stringMatching(/^a0 .*session ended/)]);
   });
 
-  it.each(['round_robin', 'hash_topic'])('max_inflight leaves work for an added member, with %s', async (strategy) => {
-    await limited(`max_inflight=2 strategy=${strategy}`);
-    await (await devices('abcdefgh')).publish(2);
-    const [first, added] = [await worker('first'), await worker('added')];
-    ack(first, 1);
-    await cluster.pass(50);
-    expect([first.payloads.length, added.payloads.length]).toEqual([3, 2]);
-  });
+  it.each(['round_robin', 'hash_topic'] as const)(
+    'max_inflight leaves work for an added member, with %s',
+    async (strategy) => {
+      await limited({ inflightMax: 2, strategy });
+      await (await devices('abcdefgh')).publish(2);
+      const [first, added] = [await worker('first'), await worker('added')];
+      ack(first, 1);
+      await cluster.pass(50);
+      expect([first.payloads.length, added.payloads.length]).toEqual([3, 2]);
+    },
+  );
 
   it.each(['orderly', 'broker', 'operator'] as const)('a close with the cause %s is no failure', async (cause) => {
-    const deadLetters = await limited('max_deliveries=1 retry_delay=1m');
+    const deadLetters = await limited({ deliveriesMax: 1, retryDelayMs: 60_000 });
     const { sent, publish } = await devices('a');
     for (const added of [1, 5, 0]) {
       await publish(added);
@@ -208,7 +212,7 @@ describe.each([
     ['disconnect', 'a0', 22],
     ['disconnect', 'a37', 44],
   ] as const)('a batching member that does %s() on %s loses only that, in %i rounds', async (end, poison, expected) => {
-    const deadLetters = await limited('max_deliveries=2');
+    const deadLetters = await limited({ deliveriesMax: 2 });
     const { sent, publish } = await devices('a');
     await publish(64);
     const handled: string[] = [];
@@ -231,7 +235,7 @@ describe.each([
   });
 
   it('a rejected message is retried with backoff, and only its own key waits', async () => {
-    const deadLetters = await limited('max_deliveries=3 retry_delay=1s strategy=hash_topic');
+    const deadLetters = await limited({ deliveriesMax: 3, retryDelayMs: 1000, strategy: 'hash_topic' });
     const member = await worker('w');
     await (await devices('ab')).publish(2);
     ack(member, 1);
@@ -251,7 +255,7 @@ describe.each([
   });
 
   it('a message waits for its retry after a crash, while later ones pass it', async () => {
-    await limited('retry_delay=1s');
+    await limited({ retryDelayMs: 1000 });
     const { publish } = await devices('a');
     await publish(1);
     await cluster.during((await worker('crashing')).drop());
@@ -265,22 +269,25 @@ describe.each([
     ['round_robin', 98],
     ['hash_topic', 96],
     ['hash_topic', 500],
-  ])('with %s, %i bytes go to a member that accepts them, or become a dead letter', async (strategy, bytes) => {
-    const deadLetters = await limited(`max_deliveries=5 strategy=${strategy}`);
-    const small = await worker('small', { maximumPacketSize: 100 });
-    const large = await worker('large', { receiveMaximum: 6 });
-    const publisher = await cluster.connect(on(0), { clientId: 'p' });
-    for (let n = 0; n < 8; n++) publisher.publish(`t/${n}`, 'x'.repeat(bytes));
-    await cluster.pass(50);
-    expect([large.payloads.length, deadLetters()]).toEqual([6, []]);
-    await cluster.during(large.disconnect());
-    publisher.publish('t/0', 'short');
-    await cluster.pass(50);
-    expect([small.payloads, deadLetters()]).toEqual([['short'], Array(8).fill(expect.stringMatching('Packet Size'))]);
-  });
+  ] as const)(
+    'with %s, %i bytes go to a member that accepts them, or become a dead letter',
+    async (strategy, bytes) => {
+      const deadLetters = await limited({ deliveriesMax: 5, strategy });
+      const small = await worker('small', { maximumPacketSize: 100 });
+      const large = await worker('large', { receiveMaximum: 6 });
+      const publisher = await cluster.connect(on(0), { clientId: 'p' });
+      for (let n = 0; n < 8; n++) publisher.publish(`t/${n}`, 'x'.repeat(bytes));
+      await cluster.pass(50);
+      expect([large.payloads.length, deadLetters()]).toEqual([6, []]);
+      await cluster.during(large.disconnect());
+      publisher.publish('t/0', 'short');
+      await cluster.pass(50);
+      expect([small.payloads, deadLetters()]).toEqual([['short'], Array(8).fill(expect.stringMatching('Packet Size'))]);
+    },
+  );
 
   it('a negative acknowledgement and a timeout are the reasons of their dead letters', async () => {
-    const deadLetters = await limited('max_deliveries=1 ack_timeout=1s');
+    const deadLetters = await limited({ deliveriesMax: 1, ackTimeoutMs: 1000 });
     const member = await worker('w');
     const { publish } = await devices('a');
     for (const qos of [1, 2, 1] as const) await publish(1, qos);
@@ -297,7 +304,7 @@ describe('with one persistent member', () => {
   const member = durable('w', { acks: 'manual' });
 
   async function deliverOne(qos: 1 | 2, options: EngineOptions = {}) {
-    await start(3, { shareGroups: ['g max_deliveries=3'], ...options });
+    await start(3, { queues: { g: { deliveriesMax: 3 } }, ...options });
     const operator = await join({ clientId: 'operator' }, on(0), '$refused/#');
     const first = await join(member);
     await (await devices('a')).publish(1, qos);
@@ -336,7 +343,7 @@ describe('with one persistent member', () => {
   });
 
   it('a QoS 2 dead letter of overlapping groups does not depend on the dispatching broker', async () => {
-    await start(3, { shareGroups: ['g max_deliveries=3', 'h max_deliveries=3'] });
+    await start(3, { queues: { g: { deliveriesMax: 3 }, h: { deliveriesMax: 3 } } });
     const operator = await join(durable('operator'), on(1), '$refused/#');
     const client = await join(member);
     client.subscribe('$share/h/t/#', { qos: 2 });
@@ -382,7 +389,7 @@ describe('with one persistent member', () => {
 });
 
 it('extends a timeout while the broker has not read the packets of the member', async () => {
-  await start(1, { shareGroups: ['g ack_timeout=1s'] });
+  await start(1, { queues: { g: { ackTimeoutMs: 1000 } } });
   const member = await join({ clientId: 'w', acks: 'manual' });
   member.isBehind = true;
   await (await devices('a')).publish(1);
@@ -436,7 +443,7 @@ describe('with several shards', () => {
   });
 
   it('max_inflight applies to all shards together, and starves none', async () => {
-    await start(3, { publisherShards: 4, shareGroups: ['g max_inflight=1'] });
+    await start(3, { publisherShards: 4, queues: { g: { inflightMax: 1 } } });
     const member = await join(durable('w', { acks: 'manual' }));
     await cluster.pass(500);
     await (await devices('abcd')).publish(20);

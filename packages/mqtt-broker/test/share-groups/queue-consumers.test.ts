@@ -57,17 +57,15 @@ it.each([
   expect((await queues.get('q'))?.warnings).toEqual([]);
 });
 
-it.each([{ shareGroups: ['q filter=jobs/#'] }, { queues: { q: { filter: 'jobs/#' } } }])(
-  '%j does not open a protected queue',
-  async (engine) => {
-    await using test = await TestBroker.start({ engine });
-    const subscribe = async () => (await (await test.connect()).subscribe(QUEUE, { qos: 1 })).reasonCodes;
-    await test.broker.admin.shareGroups.prepare([], { q: { filter: 'jobs/#', consumers: ['worker'] } })();
-    await test.restart();
-    expect(await subscribe()).toEqual([0x87]);
-    await test.broker.admin.shareGroups.declare('q filter=jobs/#');
-    expect(await subscribe()).toEqual([0x87]);
-    await test.broker.queues.add('q', { consumers: null });
-    expect(await subscribe()).toEqual([1]);
-  },
-);
+it('an entry without consumers does not open a protected queue', async () => {
+  const engine = { queues: { q: { filter: 'jobs/#' } } };
+  await using test = await TestBroker.start({ engine });
+  const subscribe = async () => (await (await test.connect()).subscribe(QUEUE, { qos: 1 })).reasonCodes;
+  await test.broker.admin.shareGroups.prepare({ q: { filter: 'jobs/#', consumers: ['worker'] } })();
+  await test.restart();
+  expect(await subscribe()).toEqual([0x87]);
+  await test.broker.admin.shareGroups.declare('q filter=jobs/#');
+  expect(await subscribe()).toEqual([0x87]);
+  await test.broker.queues.add('q', { consumers: null });
+  expect(await subscribe()).toEqual([1]);
+});

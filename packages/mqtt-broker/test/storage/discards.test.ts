@@ -294,7 +294,7 @@ it('messages in flight that retention has deleted are not recorded again with th
 });
 
 it('a lower retention records the dead letters that it deletes [alone: changes a stream]', async () => {
-  await start({ engine: { shareGroups: ['g max_deliveries=1'], streams: ['refused $refused/#'] } });
+  await start({ engine: { queues: { g: { deliveriesMax: 1 } }, streams: ['refused $refused/#'] } });
   const worker = await online('c', GROUP);
   await publish(3, ['jobs/1']);
   await respond(worker, ReasonCode.unspecifiedError);
@@ -505,7 +505,12 @@ describe.each([
 });
 
 it('a declared queue records retention without a member, and expiry', async () => {
-  await start({ engine: { shareGroups: ['g filter=jobs/#'], messageRetentionMs: 20_000 } });
+  await start({
+    engine: {
+      queues: { g: { filter: 'jobs/#', deliveriesMax: null, retryDelayMs: null } },
+      messageRetentionMs: 20_000,
+    },
+  });
   await publish(6, ['jobs/1']);
   await pass(25);
   await publish(2, ['jobs/1'], { messageExpiryInterval: 1 }); // memory storage applies retention on append
@@ -616,7 +621,7 @@ it('a change of the filter and a restart repeat no job that is recorded or deliv
 });
 
 it('a waiting retry that retention deletes is recorded once', async () => {
-  await start({ engine: { shareGroups: ['g max_deliveries=3 retry_delay=20s'] } });
+  await start({ engine: { queues: { g: { deliveriesMax: 3, retryDelayMs: 20_000 } } } });
   const worker = await online('c', GROUP);
   await publish(1, ['jobs/1']);
   await respond(worker, ReasonCode.unspecifiedError);
@@ -626,7 +631,9 @@ it('a waiting retry that retention deletes is recorded once', async () => {
 });
 
 it('retention removes a waiting retry and the jobs behind it at once, which frees their key', async () => {
-  await start({ engine: { shareGroups: ['g filter=jobs/# strategy=hash_topic max_deliveries=3 retry_delay=1h'] } });
+  await start({
+    engine: { queues: { g: { filter: 'jobs/#', strategy: 'hash_topic', deliveriesMax: 3, retryDelayMs: 3_600_000 } } },
+  });
   const worker = await online('c', GROUP);
   await publish(5, ['jobs/1']);
   expect(await respond(worker, ReasonCode.unspecifiedError)).toBe(1);
@@ -768,7 +775,7 @@ it('a lower limit that invalidates a stored subscription records its backlog', a
 
 it('dead letters are recorded when retention deletes them, unless they were resent', async () => {
   await start({
-    engine: { shareGroups: ['g max_deliveries=1', 'h max_deliveries=1'], streams: ['refused keep=20s $refused/#'] },
+    engine: { queues: { g: { deliveriesMax: 1 }, h: { deliveriesMax: 1 } }, streams: ['refused keep=20s $refused/#'] },
   });
   const [first, second] = [await online('g', GROUP), await online('h', '$share/h/jobs/#')];
   await publish(3, ['jobs/1']);
@@ -783,7 +790,7 @@ it('dead letters are recorded when retention deletes them, unless they were rese
 });
 
 it('resends nothing to a listed group without a subscription', async () => {
-  await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
+  await start({ engine: { queues: { g: { deliveriesMax: 1 } } } });
   const { shareGroups } = test.broker.admin;
   const resent = (await shareGroups.list()).map(({ name }) => shareGroups.resend(name));
   expect(await Promise.all(resent)).toEqual([{ deadLetters: 0, isComplete: true }]);

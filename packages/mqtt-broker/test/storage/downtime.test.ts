@@ -38,7 +38,11 @@ afterEach(() => test.close());
 
 async function boot(wallTimeMs: number, engine: TestBrokerOptions['engine'] = {}): Promise<void> {
   clock = new ManualClock({ wallTimeMs });
-  test = await TestBroker.start({ ...stores, clock, engine: { shareGroups: ['g filter=jobs'], ...engine } });
+  test = await TestBroker.start({
+    ...stores,
+    clock,
+    engine: { queues: { g: { filter: 'jobs', deliveriesMax: null, retryDelayMs: null } }, ...engine },
+  });
 }
 
 async function restartAfter(downtimeMs: number, engine?: TestBrokerOptions['engine']): Promise<void> {
@@ -224,7 +228,7 @@ it.each([
 );
 
 it("keeps a queue's dead letters for their retention in uptime [alone: days pass]", async () => {
-  const engine = { shareGroups: ['g filter=jobs max_deliveries=1'] };
+  const engine = { queues: { g: { filter: 'jobs', deliveriesMax: 1, retryDelayMs: null } } };
   const count = async () => (await Promise.all([test.broker.queues.deadLetters('g'), test.idle()]))[0].total;
   await boot(START_MS, engine);
   const worker = await test.connect();

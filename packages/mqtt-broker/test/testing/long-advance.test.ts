@@ -3,7 +3,7 @@ import { TestBroker } from '../../src/testing/index.js';
 
 it('advances by eight days with few timers, and expires what is due [alone: hours pass]', async () => {
   await using test = await TestBroker.start({
-    engine: { presence: true, streams: ['all a/#'], shareGroups: ['g max_deliveries=2'] },
+    engine: { presence: true, streams: ['all a/#'], queues: { g: { deliveriesMax: 2 } } },
   });
   const { broker } = test;
   const client = await test.connect({ keepAlive: 60, properties: { sessionExpiryInterval: 7 * 86_400 } });

@@ -7,7 +7,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
-import { condition, type MetaClient } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { condition } from '@robustmq/meta-raft/internal';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import * as z from 'zod';
 

@@ -64,7 +64,7 @@ it('a stream is the same as a table, as an entry of a stored revision, and as a 
   );
 });
 
-it('a queue is the same as a table, as an entry of a stored revision, and as a string of the library', () => {
+it('a queue is the same as a table and as a stored entry', () => {
   const options = fc.record(
     {
       strategy: fc.constantFrom('sticky', 'hash_topic'),
@@ -81,9 +81,8 @@ it('a queue is the same as a table, as an entry of a stored revision, and as a s
       const entry = `${name}${words({ ...options, ...(filter && { filter: quoted(filter) }) })}`;
       fc.pre(entry !== name);
       const values = { ...(filter && { filter, retry_delay: 'off', max_deliveries: 'off' }), ...options };
-      const expected = resolveEngineOptions({ shareGroups: [entry] });
+      const expected = resolved(load(table(`queues.${name}`, values)));
       expect(resolved(loadStored(`mqtt.topics.share_groups = [${quoted(entry)}]`))).toEqual(expected);
-      expect(resolved(load(table(`queues.${name}`, values)))).toEqual(expected);
     }),
   );
 });

@@ -1,3 +1,4 @@
+import type { Remedies } from '@robustmq/stdx/argument-checks';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, type LoggerOption, toLogger } from '@robustmq/stdx/logger';
 import { check, parseOffsetArgument } from './argument-validation.js';
@@ -32,3 +33,10 @@ export function resolveDriverOptions(
 }
 
 export const DRIVER_OPTIONS: readonly string[] = ['clock', 'logger', 'firstOffset'];
+
+export const REMOVED_DRIVER_OPTIONS: Remedies = {
+  retentionEveryMs: 'use retentionIntervalMs',
+  pollEveryMs: 'use pollIntervalMs',
+  giveUpMs: 'use appendTimeoutMs',
+  silenceMs: 'use socketTimeoutMs',
+};

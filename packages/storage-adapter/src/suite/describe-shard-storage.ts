@@ -29,6 +29,26 @@ const HALVES = {
  */
 export function describeShardStorage(name: string, options: SuiteOptions): void {
   useRunner(check.object('options', options, ['open']).runner);
+  check.known(
+    'describeShardStorage()',
+    options,
+    [
+      'open',
+      'runner',
+      'persistent',
+      'clock',
+      'openers',
+      'compacts',
+      'largestPayloadBytes',
+      'unsupportedNames',
+      'unsupportedCapabilities',
+      'openAt',
+      'claimRounds',
+      'raceRounds',
+      'half',
+    ],
+    { refusedNames: 'use unsupportedNames' },
+  );
   describe(`shard storage on ${name}`, () => {
     const context = new SuiteContext(options);
 

@@ -5,8 +5,8 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type {
   BrokerOptions,
   ClientTransport,
+  QueueOptions,
   RunningBroker,
-  ShareGroupPolicy,
   StartBrokerDeps,
 } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -46,7 +46,7 @@ export interface BrokerLife {
   /** The configured number of message shards, if it is above 1 or is raised during the simulation. */
   readonly shards?: (BrokerObserver & { of(node: number): number }) | undefined;
   /** The settings of share groups. */
-  readonly shareGroups?: readonly (ShareGroupPolicy | string)[] | undefined;
+  readonly queues?: Readonly<Record<string, QueueOptions>> | undefined;
   /** Takes precedence over the program's own settings. */
   readonly overrides?: BrokerOverrides | undefined;
   /** Set if a client is rewound during the simulation. */

@@ -160,7 +160,7 @@ class BrokerSimulation {
         streams: this.#streams,
         shards: this.#shards,
         rewinder: this.#rewinder,
-        shareGroups: this.#workQueue?.shareGroups,
+        queues: this.#workQueue?.queues,
       });
     };
     this.#options = options;

@@ -16,14 +16,14 @@ const OPTIONS = {
   },
 } as const;
 
-export function optionsOf({ checkpoints, rewinder, shards, node, overrides, shareGroups = [] }: BrokerLife) {
+export function optionsOf({ checkpoints, rewinder, shards, node, overrides, queues = {} }: BrokerLife) {
   const streams = rewinder?.streams ?? [];
   return {
     ...OPTIONS,
     ...overrides?.options,
     engine: {
       ...OPTIONS.engine,
-      shareGroups,
+      queues,
       streams,
       publisherShards: shards?.of(node) ?? 1,
       indexCheckpointBytes: checkpoints ? 1 : 0,

@@ -7,7 +7,7 @@
 //   - The first deliveries of a device's acknowledged messages are in order.
 //   - With a retry delay, they are also handled in order, although workers reject some of them once.
 
-import type { ShareGroupPolicy } from '@robustmq/mqtt-broker';
+import type { QueueOptions } from '@robustmq/mqtt-broker';
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Prng } from '@robustmq/stdx/prng';
 import { ToldClient, type ToldClientDeps, type ToldConnect } from './told-client.js';
@@ -32,7 +32,7 @@ const RESPONSE_MS = 3_000;
 const SCALING = { cycleMs: 12_000, absentMs: 7_000 };
 
 export class WorkQueue {
-  readonly shareGroups: readonly (ShareGroupPolicy | string)[];
+  readonly queues: Readonly<Record<string, QueueOptions>>;
   readonly #deps: WorkQueueDeps;
   /** The payloads of each device, in order. */
   readonly #acknowledged: string[][] = [];
@@ -45,13 +45,14 @@ export class WorkQueue {
 
   constructor(deps: WorkQueueDeps) {
     this.#deps = deps;
-    const strategy = deps.prng.pick(['hash_client', 'hash_client', 'hash_topic']);
-    const filter = deps.kind === 'group' ? '' : 'filter=devices/#';
-    const limits = deps.hasRetries ? 'max_deliveries=6 retry_delay=20ms max_inflight=2' : 'max_deliveries=4';
-    const retries = deps.hasRetries ? { deliveriesMax: 6, retryDelayMs: 20, inflightMax: 2 } : { deliveriesMax: 4 };
-    this.shareGroups = deps.isParallel
-      ? [{ group: 'workers', filter: 'devices/#', ackTimeoutMs: 400, parallelDispatch: true, ...retries }]
-      : [`workers ${filter} strategy=${strategy} ack_timeout=400ms ${limits}`];
+    const strategy = deps.prng.pick(['hash_client', 'hash_client', 'hash_topic'] as const);
+    const retries = deps.hasRetries
+      ? { deliveriesMax: 6, retryDelayMs: 20, inflightMax: 2 }
+      : { deliveriesMax: 4, retryDelayMs: null };
+    const dispatch = deps.isParallel
+      ? { filter: 'devices/#', parallelDispatch: true }
+      : { filter: deps.kind === 'group' ? undefined : 'devices/#', strategy };
+    this.queues = { workers: { ackTimeoutMs: 400, ...dispatch, ...retries } };
   }
 
   get acknowledged(): number {

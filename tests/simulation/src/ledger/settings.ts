@@ -44,7 +44,7 @@ export class Settings {
       engine: {
         streams: this.#streams,
         publisherShards: this.shards,
-        shareGroups: features.has('dead letters') ? [{ group: 'limited', ...DELIVERY_LIMIT }] : [],
+        queues: features.has('dead letters') ? { limited: DELIVERY_LIMIT } : {},
         presence: features.has('presence'),
         messageRetentionMs: this.retentionMs,
         messageRetentionTotalBytes: features.has('size limit') ? SIZE_LIMIT_BYTES : 0,

@@ -71,15 +71,13 @@ export async function findOptionProblems(options: BrokerOptions, deps: CheckBrok
     }
   };
   const { rewrite = [], autoSubscribe = [], engine = {}, ...rest } = options;
-  const { streams = [], storageRules = [], watch = [], shareGroups = [], queues = {}, ...engineLimits } = engine;
+  const { streams = [], storageRules = [], watch = [], queues = {}, ...engineLimits } = engine;
   await check('several', () => resolveBrokerOptions({ ...rest, engine: engineLimits }));
   for (const line of rewrite) await check('rewrite', () => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check('autoSubscribe', () => resolveBrokerOptions({ autoSubscribe: [one] }));
   for (const rule of storageRules) await check('storageRules', () => checkHolders({ storageRules: [rule] }, deps));
   for (const stream of streams) await check('streams', () => checkHolders({ streams: [stream] }, deps));
   for (const entry of watch) await check('watch', () => resolveBrokerOptions({ engine: { watch: [entry] } }));
-  for (const entry of shareGroups)
-    await check('queues', () => resolveBrokerOptions({ engine: { shareGroups: [entry] } }));
   for (const [name, queue] of Object.entries(queues))
     await check('queues', () => resolveBrokerOptions({ engine: { queues: { [name]: queue } } }));
   // Counts and overlaps can only be checked on the complete options.
@@ -101,7 +99,7 @@ export async function findOptionProblems(options: BrokerOptions, deps: CheckBrok
 }
 
 function warnOfOpenQueues({ auth = {}, engine = {} }: BrokerOptions, logger: Logger): void {
-  const warnings = resolveQueueEntries(engine).flatMap(openQueueWarning);
+  const warnings = resolveQueueEntries(engine.queues ?? {}).flatMap(openQueueWarning);
   if (warnings.length === 0) return;
   const parse = configuredRuleParser(auth);
   const acl = new Acl(

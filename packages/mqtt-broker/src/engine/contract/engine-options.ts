@@ -12,7 +12,6 @@ import {
   type QueueEntry,
   type QueueOptions,
   resolveQueueEntries,
-  type ShareGroupPolicy,
   shardOrderWarning,
 } from '../../sessions/routing/share-group-policy.js';
 import { withDeadLetterStream } from '../../share-groups/dead-letters/group-dead-letter.js';
@@ -50,8 +49,6 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    * of that name. Set them on all brokers of a cluster. Default: none.
    */
   readonly queues?: Readonly<Record<string, QueueOptions>>;
-  /** Like `queues`, but a queue has no retries and no delivery limit unless its entry sets them. Default: none. */
-  readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
   /**
    * Whether each client's state is retained at `$presence/<client id>`. Set it on all brokers of a cluster. Default:
    * false. Setting: `mqtt.presence.enabled`.
@@ -65,7 +62,7 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
 }
 
 export type ResolvedEngineOptions = Readonly<
-  Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch' | 'queues' | 'shareGroups'>>
+  Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch' | 'queues'>>
 > & {
   readonly watch: readonly WatchRule[];
   readonly shareGroups: readonly QueueEntry[];
@@ -81,7 +78,6 @@ const DEFAULTS = {
   storageRules: [],
   watch: ['#'],
   queues: {},
-  shareGroups: [],
   presence: false,
   presenceExpirySeconds: 86_400,
 } as const satisfies { readonly [Name in Exclude<keyof EngineOptions, keyof typeof SESSION_OPTIONS>]: unknown };
@@ -96,13 +92,7 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
   const { presence = DEFAULTS.presence, presenceExpirySeconds: expiry = DEFAULTS.presenceExpirySeconds } = given;
   if (typeof presence !== 'boolean') throw refuse('presence must be true or false');
-  const shareGroups = resolveQueueEntries(
-    {
-      queues: given.queues ?? DEFAULTS.queues,
-      shareGroups: given.shareGroups ?? DEFAULTS.shareGroups,
-    },
-    warn,
-  );
+  const shareGroups = resolveQueueEntries(given.queues ?? DEFAULTS.queues, warn);
   const resolved = resolveOptions(SESSION_OPTIONS, given, '');
   const { shareStrategy, publisherShards } = resolved;
   const streamPolicies = resolveStreamPolicies(streams, warn);

@@ -46,6 +46,7 @@ export function attachTo(
   deps: Deps & { readonly accept: Accept },
 ): () => void {
   const { path = '/mqtt', origins, exclusive } = check.object('options', options);
+  check.known('attachWebSocket()', options, ['path', 'origins', 'trustedProxies', 'exclusive']);
   if (origins !== undefined && typeof origins !== 'string') checkStrings('origins', origins);
   check.boolean('exclusive', exclusive ?? false);
   checkStrings('trustedProxies', options.trustedProxies ?? []);

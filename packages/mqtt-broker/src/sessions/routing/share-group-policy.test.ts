@@ -1,20 +1,15 @@
 import { expect, it } from '@jest/globals';
-import { resolveShareGroups, type ShareGroupPolicy } from './share-group-policy.js';
+import { type QueueDeclaration, resolveQueue } from './share-group-policy.js';
 
-it('reads entries and objects', () => {
-  const entries = [' a max_deliveries=5  strategy=hash_topic\tack_timeout=1.1s', '"b *" ack_timeout=24h'];
-  expect(resolveShareGroups([...entries, { group: '$queue', deliveriesMax: 1 }])).toEqual([
-    { group: 'a', strategy: 'hash_topic', ackTimeoutMs: 1100, deliveriesMax: 5 },
-    { group: 'b *', ackTimeoutMs: 86_400_000 },
-    { group: '$queue', deliveriesMax: 1 },
-  ]);
-});
-
-it('reads the options of a queue', () => {
-  expect(resolveShareGroups(['a filter=jobs/# retry_delay=2s', 'b filter="x y/*" max_inflight=8'])).toEqual([
-    { group: 'a', filter: 'jobs/#', retryDelayMs: 2000 },
-    { group: 'b', filter: 'x y/*', inflightMax: 8 },
-  ]);
+it.each([
+  ['a filter=jobs/# retry_delay=2s', { group: 'a', filter: 'jobs/#', retryDelayMs: 2000 }],
+  ['"b *" filter="x y/*" max_inflight=8', { group: 'b *', filter: 'x y/*', inflightMax: 8 }],
+  [
+    ' c filter=c max_deliveries=5  strategy=hash_topic\tack_timeout=1.1s',
+    { group: 'c', filter: 'c', strategy: 'hash_topic', ackTimeoutMs: 1100, deliveriesMax: 5 },
+  ],
+])('reads %j', (entry, queue) => {
+  expect(resolveQueue(entry)).toEqual(queue);
 });
 
 it.each<[unknown, string]>([
@@ -39,10 +34,9 @@ it.each<[unknown, string]>([
   ['workers filter="jobs', 'double quotes'],
   ['workers filter=jobs/#/x', 'not the last character'],
   ['workers filter=$share/workers/jobs/#', 'it is jobs/#'],
-  ['first strategy=random', 'two entries'],
   [{ group: 'workers', maxDeliveries: 3 }, 'maxDeliveries is not one of'],
   [{ group: 'workers', ackTimeoutMs: '500' }, 'from 100ms to 24h'],
-  [null, 'shareGroups[1]'],
+  [null, 'queue is null'],
 ])('refuses %j', (entry, why) => {
-  expect(() => resolveShareGroups(['first strategy=sticky', entry as ShareGroupPolicy])).toThrow(why);
+  expect(() => resolveQueue(entry as QueueDeclaration)).toThrow(why);
 });

@@ -91,7 +91,7 @@ export const QUEUE_INFLIGHT_MAX = 16;
 const FILTER_LIMITS = { bytesMax: 512, levelsMax: 128 };
 const CONSUMERS_MAX = 1000;
 const NAME_CHARACTERS_MAX = 256;
-/** A string entry cannot name these, and one node's outdated entry must not open a queue. */
+/** One node's outdated entry must not open a queue. */
 const KEPT_OPTIONS = ['consumers', 'jobProperties', 'parallelDispatch'];
 const FIELDS = ['group', ...SHARE_GROUP_OPTIONS.map(({ field }) => field)];
 
@@ -163,28 +163,26 @@ export class ShareGroupPolicies {
 
 const refuse = (why: string): MqttError => new MqttError('INVALID_OPTION', why);
 
-export interface ConfiguredQueues {
-  readonly queues?: Readonly<Record<string, QueueOptions>> | undefined;
-  readonly shareGroups?: readonly (ShareGroupPolicy | string)[] | undefined;
-}
+export type ConfiguredQueues = Readonly<Record<string, QueueOptions>>;
+
+/** The replacement of the option `shareGroups`. */
+export const USE_QUEUES =
+  "use queues, such as { workers: { filter: 'jobs/#' } }. For a queue without retries, set deliveriesMax and retryDelayMs to null";
 
 /**
- * An entry with a filter turns off the options that it omits. The exception is the retries in `queues`, which get their
+ * An entry with a filter turns off the options that it omits. The exception is the retries, which get their
  * defaults when the queue is created, and then keep their value. The options in KEPT_OPTIONS also keep theirs.
  * Errors: INVALID_OPTION.
  */
-export function resolveQueueEntries(
-  { queues = {}, shareGroups = [] }: ConfiguredQueues,
-  warn?: Warn,
-): readonly QueueEntry[] {
-  const completed = (entry: QueueEntry, kept: object): QueueEntry => {
+export function resolveQueueEntries(queues: ConfiguredQueues, warn?: Warn): readonly QueueEntry[] {
+  const completed = (entry: QueueEntry): QueueEntry => {
     if (entry.filter === undefined) return entry;
     const omitted = SHARE_GROUP_OPTIONS.filter(
-      ({ field }) => entry[field] === undefined && !(field in kept) && !KEPT_OPTIONS.includes(field),
+      ({ field }) => entry[field] === undefined && !(field in NEW_QUEUE_DEFAULTS) && !KEPT_OPTIONS.includes(field),
     );
     return { ...entry, ...Object.fromEntries(omitted.map(({ field }) => [field, null])) };
   };
-  const entries = new Map(resolveShareGroups(shareGroups, warn).map((one) => [one.group, completed(one, {})]));
+  const entries: QueueEntry[] = [];
   if (Symbol.iterator in Object(queues))
     throw refuse("queues must be an object by name, such as { workers: { filter: 'jobs/#' } }");
   for (const [group, options] of Object.entries(checkOption.object('queues', queues))) {
@@ -194,28 +192,10 @@ export function resolveQueueEntries(
       { ...withOptions({ group }, checkOption.object(place, options)), group },
       warn,
     );
-    if (entries.has(group)) throw refuse(`${place} is also in shareGroups: remove it there`);
-    entries.set(group, completed({ ...options, group, filter }, NEW_QUEUE_DEFAULTS));
+    entries.push(completed({ ...options, group, filter }));
   }
-  if (entries.size > QUEUES_MAX) throw refuse(`${entries.size} queues: at most ${QUEUES_MAX} are allowed`);
-  return [...entries.values()];
-}
-
-/** Errors: INVALID_OPTION. */
-export function resolveShareGroups(
-  given: readonly (ShareGroupPolicy | string)[],
-  warn?: Warn,
-): readonly ShareGroupPolicy[] {
-  if (checkOption.array('shareGroups', given).length > QUEUES_MAX)
-    throw refuse(`${given.length} share group entries: at most ${QUEUES_MAX} are allowed`);
-  const policies = new Map<string, ShareGroupPolicy>();
-  for (const [index, entry] of given.entries()) {
-    const policy = resolveConfigured(`shareGroups[${index}]`, entry, warn);
-    if (policies.has(policy.group))
-      throw refuse(`the share group ${policy.group} has two entries: put all of its options into one`);
-    policies.set(policy.group, policy);
-  }
-  return [...policies.values()];
+  if (entries.length > QUEUES_MAX) throw refuse(`${entries.length} queues: at most ${QUEUES_MAX} are allowed`);
+  return entries;
 }
 
 /** Errors: INVALID_OPTION. */
@@ -225,13 +205,14 @@ export function resolveQueue(given: QueueDeclaration | string): QueueDeclaration
   return policy;
 }
 
-/** The parser of a string has already checked its filter. */
-function resolveConfigured(option: string, entry: ShareGroupPolicy | string, warn?: Warn): ShareGroupPolicy {
-  const read = (given: ShareGroupPolicy) =>
-    typeof given.filter === 'string'
-      ? { ...given, filter: readFilter(given.filter, `the queue ${given.group}: the filter`, warn) }
-      : given;
-  const policy = resolvePolicy(option, typeof entry === 'string' ? entry : read(checkOption.object(option, entry)));
+function resolveConfigured(option: string, entry: ShareGroupPolicy, warn?: Warn): ShareGroupPolicy {
+  const { group, filter } = entry;
+  const policy = resolvePolicy(
+    option,
+    typeof filter === 'string'
+      ? { ...entry, filter: readFilter(filter, `the queue ${group}: the filter`, warn) }
+      : entry,
+  );
   for (const warning of consumerWarnings(policy)) warn?.(warning);
   return policy;
 }

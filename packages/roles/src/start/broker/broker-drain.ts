@@ -52,7 +52,7 @@ export class BrokerDrain implements AsyncDisposable {
     const times = { delayMs: delay * 1000, durationMs: drainSeconds * 1000, serverReference };
     const report = (error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`);
     if (order.kind === 'send away') {
-      this.#broker.rebalance(order.count, times).catch(report);
+      this.#broker.rebalance(order.count, { durationMs: times.durationMs, serverReference }).catch(report);
       return;
     }
     health.standBy(`drained: other nodes serve its clients until \`nodes resume ${config.node_id}\``);

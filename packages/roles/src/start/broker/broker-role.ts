@@ -107,7 +107,7 @@ async function startBrokerRole(
     shared.onServing(async ({ settled, contested }) => {
       if (namesIn('queues', settled).length > 0) {
         const entries = await queuesKeeping(node.config, contested, meta.client);
-        await broker.admin.shareGroups.prepare([], entries)();
+        await broker.admin.shareGroups.prepare(entries)();
       }
       const agreed = settled.map(tableOf).filter((table) => !contested.includes(`${table}.out`));
       await bridges.restoreRoutes(node.config, namesIn('bridges', agreed));
@@ -175,7 +175,7 @@ function reconfigurer(
     // Set the streams before a queue gets a delivery limit. Otherwise the queue would briefly use the default
     // dead-letter stream, whose retention may be lower than the configured one.
     if (mayHaveDeliveryLimit(reloaded)) await setStreams();
-    await broker.admin.shareGroups.prepare([], configuredQueues(reloaded))();
+    await broker.admin.shareGroups.prepare(configuredQueues(reloaded))();
     await setStreams();
     await broker.publisherShards.set(reloaded.mqtt.cluster.message_shards);
     await bridges.apply(reloaded); // after the streams, from which a new bridge reads

@@ -156,7 +156,7 @@ async function openStorage(
       const directory = pathOf(node, 'level');
       // Earlier versions left the directory, and so all messages, world-readable.
       await chmod(directory, 0o750).catch(() => {}); // it does not exist yet, or another user owns it
-      return await LevelShardStorage.open({ directory }, deps);
+      return await LevelShardStorage.open({ directory }, { clock, logger, firstOffset });
     }
     case 'redis':
       return await openRedisStorage({ ...redisAccess(config), prefix: namespaces.redis }, deps);
