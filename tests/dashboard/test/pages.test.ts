@@ -84,7 +84,8 @@ inBrowser('the dashboard', () => {
     server.show(scene);
     const { page } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/${view}`);
-    expect(await page.getByText(command).textContent()).toBe(`${command} --config /etc/robustmq/robust-server.toml`);
+    // The flags come with the overview, which may arrive after the command is shown.
+    await page.getByText(`${command} --config /etc/robustmq/robust-server.toml`, { exact: true }).waitFor();
     await page.context().close();
   });
 
