@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
+import { crc32c } from '@robustmq/stdx/internal/crc32c';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import * as apis from './apis.js';
 import { type AnyApi, decodeRequest, decodeResponse, encodeRequest, encodeResponse, FrameSplitter } from './codec.js';
-import { crc32c } from './crc32c.js';
 import { KafkaWireError } from './errors.js';
 import { RecordSetWriter } from './record-batch.js';
 import { int64 } from './schema.js';
@@ -117,9 +117,9 @@ it('splits frames wherever the chunks end', () => {
 
 it('computes the CRC-32C examples of RFC 3720', () => {
   const ascending = Buffer.from(Array.from({ length: 32 }, (_, n) => n));
-  expect([Buffer.alloc(32), Buffer.alloc(32, 0xff), ascending, Buffer.from('123456789')].map(crc32c)).toEqual([
-    0x8a9136aa, 0x62a8ab43, 0x46dd794e, 0xe3069283,
-  ]);
+  expect(
+    [Buffer.alloc(32), Buffer.alloc(32, 0xff), ascending, Buffer.from('123456789')].map((bytes) => crc32c(bytes)),
+  ).toEqual([0x8a9136aa, 0x62a8ab43, 0x46dd794e, 0xe3069283]);
 });
 
 it('starts a new batch when an offset delta exceeds 31 bits', () => {

@@ -8,7 +8,7 @@
 // encoded as zigzag varints.
 
 import { assert } from '@robustmq/stdx/assert';
-import { crc32c } from './crc32c.js';
+import { crc32c } from '@robustmq/stdx/internal/crc32c';
 
 export interface KafkaRecord {
   readonly key: Buffer;

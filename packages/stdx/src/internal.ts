@@ -26,6 +26,7 @@ export * from './coded-error.js';
 export * from './config-entry.js';
 export * from './config-entry-formats.js';
 export * from './crc32.js';
+export * from './crc32c.js';
 export * from './dual-clock-timestamp.js';
 export * from './duration.js';
 export * from './file-descriptor-limit.js';

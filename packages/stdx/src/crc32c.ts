@@ -12,11 +12,12 @@ for (let byte = 0; byte < 256; byte++) {
 for (let index = 256; index < TABLES.length; index++)
   TABLES[index] = (entry(index - 256) >>> 8) ^ entry(entry(index - 256) & 0xff);
 
-export function crc32c(bytes: Uint8Array): number {
+/** `previous` is the checksum of the bytes before these. */
+export function crc32c(bytes: Uint8Array, previous = 0): number {
   const { length } = bytes;
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   const tables = TABLES; // in a bundle, each use of a module's constant is a checked load
-  let crc = -1;
+  let crc = ~previous;
   let at = 0;
   for (; at + 8 <= length; at += 8) {
     const low = crc ^ view.getInt32(at, true);
