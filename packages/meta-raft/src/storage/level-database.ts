@@ -2,7 +2,13 @@ import { existsSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 import { requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { breakFileLock, guardWrite } from '@robustmq/wal';
-import { type BatchOperation, undoInterruptedCreation, writeLevelBatch } from '@robustmq/wal/internal';
+import {
+  type BatchOperation,
+  isLevelLocked,
+  undoInterruptedCreation,
+  verifyLevelFiles,
+  writeLevelBatch,
+} from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isShortage, shortageError } from './disk-full-errors.js';
@@ -39,6 +45,7 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
     throw openingFailed(directory, error);
   }
   await breakFileLock(`${directory}/LOCK`);
+  await verify(directory);
   // The constructor fails if the addon is missing, which must not be reported as damage.
   const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
   await db.open().catch((error: unknown) => {
@@ -58,12 +65,23 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
   };
 }
 
+/**
+ * No batch counts as synced, so a broken record of LevelDB's log passes. The state's digest detects a missing batch, and
+ * the Raft log has the last ones again.
+ */
+async function verify(directory: string): Promise<void> {
+  const options = { isSynced: () => false, readsTables: true, isLocked: () => isDatabaseLocked(directory) };
+  const verdict = await verifyLevelFiles(directory, options).catch((error: unknown) => {
+    throw openingFailed(directory, error);
+  });
+  if (verdict.kind === 'locked') throw inUse(directory);
+  if (verdict.kind === 'damaged') throw damaged(directory, verdict.problem);
+}
+
 export async function isDatabaseLocked(directory: string): Promise<boolean> {
   if (!existsSync(directory)) return false;
   const { default: level } = await import('level');
-  // With these options, LevelDB takes its file lock, and then fails without reading the database.
-  const db = new level.Level(directory, { createIfMissing: false, errorIfExists: true });
-  return (await db.open().catch((error) => error.cause?.code)) === 'LEVEL_LOCKED';
+  return await isLevelLocked(directory, level.Level);
 }
 
 /**
@@ -84,18 +102,20 @@ function freeValues(values: readonly Buffer[]): void {
 function openingFailed(directory: string, error: unknown): MetaError {
   const cause = error instanceof Error && error.cause ? error.cause : error;
   const code = (cause as { readonly code?: unknown }).code; // errors of abstract-level carry a code
-  if (code === 'LEVEL_LOCKED') {
-    return new MetaError(
-      'DIRECTORY_MISMATCH',
-      `The metadata state in ${directory} is in use by another process. Stop it, or give this node a directory of its own.`,
-      { cause },
-    );
-  }
-  const text = cause instanceof Error ? cause.message : String(cause);
+  if (code === 'LEVEL_LOCKED') return inUse(directory, { cause });
   if (isShortage(cause)) return shortageError(cause, ` in ${directory}`);
+  return damaged(directory, cause instanceof Error ? cause.message : String(cause), { cause });
+}
+
+function inUse(directory: string, options: ErrorOptions = {}): MetaError {
+  const message = `The metadata state in ${directory} is in use by another process. Stop it, or give this node a directory of its own.`;
+  return new MetaError('DIRECTORY_MISMATCH', message, options);
+}
+
+function damaged(directory: string, why: string, options: ErrorOptions = {}): MetaError {
   return new MetaError(
     'DAMAGED',
-    `The metadata state in ${directory} cannot be opened: ${text}. ${REPAIR_OR_REPLACE}`,
-    { cause },
+    `The metadata state in ${directory} cannot be opened: ${why}. ${REPAIR_OR_REPLACE}`,
+    options,
   );
 }

@@ -77,8 +77,13 @@ async function prepareDirectory(directory: string): Promise<void> {
 
 /** Imports meta-raft lazily, because it loads gRPC and LevelDB, which not every application needs. */
 async function openMeta(options: { readonly directory: string; readonly diskReserveBytes?: number }, logger: Logger) {
-  const { startMeta } = await import('@robustmq/meta-raft');
+  const { MetaError, startMeta } = await import('@robustmq/meta-raft');
   return await startMeta({ ...NODE, ...options }, { logger }).catch((error: unknown) => {
+    if (error instanceof MetaError && error.code === 'DAMAGED') {
+      const call = `repairMetadata(${JSON.stringify({ directory: options.directory, ...NODE })})`;
+      const message = `${error.message} To repair it, call ${call} from robustmq/meta-raft.`;
+      throw new MetaError('DAMAGED', message, { cause: error });
+    }
     const lock = error instanceof CodedError ? error.cause : undefined;
     const isInUse = lock instanceof CodedError && lock.code === 'DIRECTORY_IN_USE';
     const advice = cluster.isWorker ? `. ${WORKER_ADVICE}` : '';

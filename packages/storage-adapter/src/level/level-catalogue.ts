@@ -9,8 +9,8 @@ import {
   kindRange,
   NEXT_SHARD_KEY,
   shardKey,
-  shardOfDeletingKey,
   shardOfKey,
+  shardOfNumberedKey,
   VERSION_KEY,
 } from './level-keys.js';
 import { EMPTY_HEAD, type LevelShard } from './level-shard-state.js';
@@ -62,7 +62,7 @@ export class LevelCatalogue {
       // validated before it was stored
       this.#add(shardOfKey(key) as ShardId, { number, config }, head ? decodeHead(head) : EMPTY_HEAD);
     }
-    for (const key of await this.#database.keys(kindRange('D'), -1)) this.deleting.set(shardOfDeletingKey(key), 0);
+    for (const key of await this.#database.keys(kindRange('D'), -1)) this.deleting.set(shardOfNumberedKey(key), 0);
   }
 
   /** Creates or reconfigures a shard. Must run exclusively in the commit queue. */

@@ -7,7 +7,7 @@
 // LevelDB's own lock belongs to the process and compares paths as text, and a refused open releases it. So the
 // directory lock is taken first, and is also held while the database reopens.
 
-import { readdir, readFile, realpath, rm } from 'node:fs/promises';
+import { readdir, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -15,11 +15,20 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { breakFileLock, type DiskLock, guardWrite, nodeDisk } from '@robustmq/wal';
-import { type BatchOperation, diskSpaceOf, undoInterruptedCreation, writeLevelBatch } from '@robustmq/wal/internal';
+import {
+  type BatchOperation,
+  diskSpaceOf,
+  forgetCleanClose,
+  isLevelLocked,
+  listLiveFiles,
+  recordCleanClose,
+  undoInterruptedCreation,
+  verifyLevelFiles,
+  writeLevelBatch,
+} from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
-import { type KeyRange, kindRange } from './level-keys.js';
-import { liveTablesOf } from './level-manifest.js';
+import { isSyncedBatch, type KeyRange, kindRange } from './level-keys.js';
 import { tableBytesFor } from './level-reserve.js';
 
 export type LevelOperation = BatchOperation<Buffer>;
@@ -64,6 +73,10 @@ export class LevelDatabase {
   /** By the first byte of the key. */
   readonly #deletedBytes = new Float64Array(256);
   #reopening: Promise<void> | undefined;
+  /** The writes since the last open that are in flight or have failed. Each may have left a torn record. */
+  #unfinishedWrites = 0;
+  /** The bytes at the end of the log that were not intact at the start. */
+  tornBytes = 0;
 
   /**
    * Opens a database. Rejects with DIRECTORY_IN_USE if it is open already, and with FAILED if it is damaged.
@@ -82,8 +95,11 @@ export class LevelDatabase {
       await undoInterruptedCreation(directory);
       const tableBytes = tableBytesFor((await diskSpaceOf(directory))?.sizeBytes ?? Number.POSITIVE_INFINITY);
       requireSpareDescriptors();
+      const tornBytes = await verify(directory, chosen, { readsTables: true });
       const database = new LevelDatabase({ ...options, directory, tableBytes }, clock, chosen, lock); // starts opening immediately
+      database.tornBytes = tornBytes;
       await database.#openOrFreeSpace();
+      await forgetCleanClose(directory).catch(() => {}); // it is void already
       return database;
     } catch (error) {
       await lock?.release();
@@ -212,7 +228,9 @@ export class LevelDatabase {
     }
     this.#writtenBytes += bytes;
     this.#lastBatchBytes = bytes;
+    this.#unfinishedWrites++;
     await writeLevelBatch(this.#level, operations, sync);
+    this.#unfinishedWrites--;
     // On macOS, LevelDB's fsync leaves the data in the drive's cache. Node uses F_FULLFSYNC, which flushes all of it.
     if (sync && process.platform === 'darwin') await nodeDisk().syncDirectory(this.#options.directory);
   }
@@ -226,7 +244,16 @@ export class LevelDatabase {
   }
 
   async close(): Promise<void> {
-    await this.#level.close().finally(() => this.#lock.release());
+    try {
+      await this.#reopening?.catch(() => {}); // its caller gets the error
+      const wasOpen = this.#level.status === 'open';
+      await this.#level.close();
+      // If this fails, as on a full disk, the next start treats the close as a crash.
+      if (wasOpen && this.#unfinishedWrites === 0)
+        await this.#writing(() => recordCleanClose(this.#options.directory)).catch(() => {});
+    } finally {
+      await this.#lock.release();
+    }
   }
 
   #writing(write: () => Promise<void>): Promise<void> {
@@ -249,6 +276,9 @@ export class LevelDatabase {
     await this.#level.close();
     try {
       requireSpareDescriptors();
+      await this.#writing(async () => {
+        await verify(this.#options.directory, this.#levelClass, { readsTables: false });
+      });
     } catch (error) {
       throw storageErrorOf(error, `the database in ${this.#options.directory} cannot be opened`);
     }
@@ -256,6 +286,7 @@ export class LevelDatabase {
       this.#level = this.#create();
       return this.#openOrFreeSpace();
     });
+    this.#unfinishedWrites = 0;
   }
 
   /** LevelDB deletes the output of an interrupted compaction only after it has replayed its log, which needs space. */
@@ -294,19 +325,41 @@ export class LevelDatabase {
   }
 }
 
+/** Checks a closed database, and returns the size of its log's torn end. Rejects with FAILED or DIRECTORY_IN_USE. */
+async function verify(
+  directory: string,
+  levelClass: typeof Level,
+  { readsTables }: { readonly readsTables: boolean },
+): Promise<number> {
+  const isLocked = () => isLevelLocked(directory, levelClass);
+  const verdict = await verifyLevelFiles(directory, { isSynced: isSyncedBatch, readsTables, isLocked });
+  if (verdict.kind === 'usable') return verdict.tornBytes;
+  const what = `the database in ${directory} cannot be opened`;
+  if (verdict.kind === 'locked') throw heldByAnother(what);
+  throw new StorageError(
+    'FAILED',
+    `${what}: it is damaged (${verdict.problem}). Restore it from a backup. To continue with what is intact, call ` +
+      `LevelShardStorage.salvage({ directory: ${JSON.stringify(directory)}, target }) from robustmq/storage-adapter, ` +
+      'and replace the directory with the target',
+  );
+}
+
+export function heldByAnother(what: string, options: { readonly cause?: unknown } = {}): StorageError {
+  return new StorageError('DIRECTORY_IN_USE', `${what}: another process holds it. Stop that process`, options);
+}
+
 /** Returns whether there were any. The database must be closed. */
 async function removeUnlistedTables(directory: string): Promise<boolean> {
-  const manifest = (await readFile(join(directory, 'CURRENT'), 'latin1')).trim();
-  const live = liveTablesOf(await readFile(join(directory, manifest)));
+  const inventory = await listLiveFiles(directory);
+  if (inventory?.kind !== 'listed') return false;
   const tables = (await readdir(directory)).filter((name) => /^\d+\.ldb$/.test(name));
-  const unlisted = tables.filter((name) => !live.has(Number.parseInt(name, 10)));
-  if (tables.length - unlisted.length !== live.size) return false; // the manifest is damaged
+  const unlisted = tables.filter((name) => !inventory.live.tables.has(Number.parseInt(name, 10)));
   for (const name of unlisted) await rm(join(directory, name));
   return unlisted.length > 0;
 }
 
 /** Loads LevelDB lazily, because brokers with other storage do not need its native binding. */
-async function loadLevel(): Promise<typeof Level> {
+export async function loadLevel(): Promise<typeof Level> {
   try {
     const { default: level } = await import('level'); // CommonJS, so a bundle may expose only the default export
     return level.Level;
@@ -341,8 +394,7 @@ export function storageErrorOf(error: unknown, what: string): StorageError {
   if (isOutOfDescriptors(error))
     return new StorageError('UNAVAILABLE', `${what}: too many open files: ${DESCRIPTOR_ADVICE}`, options);
   if (codes.has('DIRECTORY_IN_USE')) return new StorageError('DIRECTORY_IN_USE', `${what}: ${text}`, options);
-  if (codes.has('LEVEL_LOCKED'))
-    return new StorageError('DIRECTORY_IN_USE', `${what}: another process holds it. Stop that process`, options);
+  if (codes.has('LEVEL_LOCKED')) return heldByAnother(what, options);
   if (codes.has('LEVEL_CORRUPTION') || /corruption/i.test(text))
     return new StorageError('FAILED', `${what}: it is damaged (${text}). Restore it from a backup`, options);
   return new StorageError('UNAVAILABLE', `${what}: ${text}`, options);

@@ -252,9 +252,19 @@ describe('a failing LevelDB', () => {
     await storage.close();
     await open();
     await storage.append(shard, [record('b')]);
-    for (const name of await fs.readdir(directory)) if (name.endsWith('.log')) await fs.rm(path.join(directory, name));
+    for (const name of await fs.readdir(directory))
+      if (name.endsWith('.log')) await fs.truncate(path.join(directory, name));
     faults.push({ call: 'batch', message: FULL });
     await expect(storage.append(shard, [record('c')])).rejects.toThrow('lost records');
+  });
+
+  it('verifies the log before it reopens', async () => {
+    const shard = await storage.createShard('s', { cleanup: 'keep' });
+    for (const text of ['altered', 'b', 'c']) await storage.append(shard, [record(text)]);
+    const log = path.join(directory, '000003.log');
+    await fs.writeFile(log, (await fs.readFile(log, 'latin1')).replace('altered', 'Altered'), 'latin1');
+    faults.push({ call: 'batch', message: FULL });
+    await expect(storage.append(shard, [record('d')])).rejects.toThrow('000003.log is corrupt');
   });
 
   it('accepts nothing more if it cannot be reopened or is damaged', async () => {

@@ -32,6 +32,15 @@ const INDEX_KINDS = ['K', 'T', 'X', 'P'];
 export const VERSION_KEY = Buffer.from('V');
 export const NEXT_SHARD_KEY = Buffer.from('N');
 
+/**
+ * Tells from the start of a batch in LevelDB's log whether it was synced. A put is: 1 | key length varint | key. Only
+ * batches that begin with a deletion or a head are ever written without a sync.
+ */
+export function isSyncedBatch(operations: Buffer): boolean {
+  const [type, keyBytes = 0x80, kind = 0] = operations;
+  return type === 1 && keyBytes < 0x80 && 'RPXGSN'.includes(String.fromCharCode(kind));
+}
+
 export function shardKey(name: string): Buffer {
   return Buffer.from(`S${name}`);
 }
@@ -44,16 +53,17 @@ export function deletingKey(shard: number): Buffer {
   return start('D', shard).finish();
 }
 
-export function shardOfDeletingKey(key: Buffer): number {
-  return new ByteReader(key, 1).u32();
-}
-
 export function headKey(shard: number): Buffer {
   return start('H', shard).finish();
 }
 
 export function recordKey(shard: number, offset: number): Buffer {
   return start('R', shard).u64(offset).finish();
+}
+
+/** Returns the shard of a key that has its number. */
+export function shardOfNumberedKey(key: Buffer): number {
+  return new ByteReader(key, 1).u32();
 }
 
 export function offsetOfRecordKey(key: Buffer): number {
@@ -138,8 +148,8 @@ export function groupOfGenerationKey(key: Buffer): string {
   return key.toString('utf8', 1);
 }
 
-/** Returns the key range of all shards (S), pending deletions (D), group generations (F), offsets (G) or heads (H). */
-export function kindRange(kind: 'S' | 'D' | 'F' | 'G' | 'H'): KeyRange {
+/** Returns the key range of all shards (S), pending deletions (D), group generations (F), offsets (G), heads (H) or records (R). */
+export function kindRange(kind: 'S' | 'D' | 'F' | 'G' | 'H' | 'R'): KeyRange {
   return { gte: Buffer.from([code(kind)]), lt: Buffer.from([code(kind) + 1]) };
 }
 

@@ -1,6 +1,7 @@
 // The native addon of classic-level, on SimLevel, for databases with string keys and binary values.
 
 import type { LevelDatabase } from '../../../../../packages/meta-raft/src/storage/level-database.js';
+import { framed } from '../../../../../packages/wal/src/level-files/log-format.js';
 import { File } from './file-system.js';
 import type { SimProcess } from './machine.js';
 
@@ -18,6 +19,8 @@ interface Batch {
 }
 
 const CACHED_MS = 0.1;
+/** Lists no table and no log, so that the verification before an open passes. */
+const EMPTY_MANIFEST = framed(Buffer.of(2, 0), 0);
 
 const copyOf = (one: Operation): Operation => (one.type === 'put' ? { ...one, value: Buffer.from(one.value) } : one);
 
@@ -53,7 +56,12 @@ export function levelAddon(owner: SimProcess): object {
     async db_open(database: Database, directory: string) {
       await owner.useThread('sync');
       const path = `${directory}/CURRENT`;
-      if (disk.find(path) === undefined) disk.put(path, 'MANIFEST-000002\n');
+      if (disk.find(path) === undefined) {
+        const manifest = new File();
+        manifest.content.write(EMPTY_MANIFEST, 0);
+        disk.put(`${directory}/MANIFEST-000002`, manifest);
+        disk.put(path, 'MANIFEST-000002\n');
+      }
       const file = disk.find(path);
       if (!(file instanceof File)) throw new Error(`IO error: ${path}: Is a directory`);
       const level = disk.levelOf(file);
