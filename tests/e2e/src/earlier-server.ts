@@ -9,10 +9,13 @@ import { until } from './eventually.js';
 export const LAST_RELEASE = readFileSync(new URL('../last-release.txt', import.meta.url), 'utf8').trim();
 
 const root = new URL('../../../', import.meta.url);
-const { previousRelease } = await import(new URL('scripts/distribution/versioning.mjs', root).href);
+const { previousRelease, removedNames } = await import(new URL('scripts/distribution/versioning.mjs', root).href);
 
 /** The commit of the release that users upgrade from. */
 export const PREVIOUS_RELEASE: string = previousRelease(fileURLToPath(root)).commit;
+
+/** What the next release removes, with an upgrade step. */
+export const REMOVED_NAMES: readonly string[] = removedNames(fileURLToPath(root));
 
 /** Builds the release once. If build-earlier.mjs cannot, reports why the test is skipped and returns undefined. */
 export function launcherOf(commit: string): string | undefined {

@@ -31,7 +31,8 @@ export function keepingServerProperties(before: Marked, after: Marked): Properti
   if (all === undefined || properties?.userProperties === all) return properties;
   const count = Math.max(all.appendedCount ?? 0, rejectionPropertyCount(before.topicName, all));
   if (count === 0) return properties;
-  const [given, own] = [all.slice(0, -count), all.slice(-count)];
+  const given = all.slice(0, -count);
+  const own = all.slice(-count);
   const left = { ...properties, userProperties: without(properties?.userProperties ?? [], own, given) };
   // A worker skips repeats by a job's key, so a hook can replace the key but not remove it.
   const isJob = own.some(([name]) => name === JOB_PROPERTIES[0]);
