@@ -183,7 +183,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     const [, code] = /^http:\/\/127\.0\.0\.1:8080\/#in=(\S+)$/m.exec(output) ?? [];
     const logIn = `const headers = { origin: "http://127.0.0.1:8080", "content-type": "application/json" };
       const options = { method: "POST", headers, localAddress: "192.0.2.1" };
-      http.request(headers.origin + "/api/v1/login", options, (reply) => reply.pipe(process.stdout)).end(JSON.stringify({ code: "${code}" }))`;
+      http.request(headers.origin + "/api/v2/login", options, (reply) => reply.pipe(process.stdout)).end(JSON.stringify({ code: "${code}" }))`;
     expect(await root.run(`ip address add 192.0.2.1/32 dev lo && node -e '${logIn}'`)).toContain('"role":"admin"');
 
     const load = (name: string, exported: string) =>
