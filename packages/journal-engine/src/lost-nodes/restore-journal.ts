@@ -12,9 +12,9 @@
 import { randomUUID } from 'node:crypto';
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
-import { type Disk, Wal } from '@robustmq/wal';
+import { type Disk, nodeDisk, Wal } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
 import { openJournalDirectory } from '../disk/directory-lock-and-identity.js';
 import { check, checkMeta } from '../model/errors.js';
@@ -91,7 +91,7 @@ const WRITE_BYTES = 4 * 1024 * 1024;
 export async function restoreJournal(
   meta: MetaClient,
   options: JournalRestoreOptions,
-  deps: { readonly disk: Disk; readonly clock: Clock },
+  given: { readonly disk?: Disk; readonly clock?: Clock } = {},
 ): Promise<JournalRestoreResult> {
   checkMeta(meta);
   checkOptions(check, 'options', options, ['clusterName']);
@@ -99,7 +99,7 @@ export async function restoreJournal(
   check.nonEmptyString('directory', options.directory);
   check.integer('replicationFactor', options.replicationFactor, { low: 1 });
   check.array('from', options.from);
-  checkOptions(check, 'deps', deps, ['disk', 'clock']);
+  checkOptions(check, 'deps', given);
   check.known('restoreJournal()', options, [
     'directory',
     'clusterName',
@@ -109,9 +109,10 @@ export async function restoreJournal(
     'backup',
     'offsetGap',
   ]);
-  check.known('deps', deps, ['disk', 'clock']);
+  check.known('deps', given, ['disk', 'clock']);
   const { nodeId: node, directory } = options;
-  const { disk, clock } = deps;
+  const { disk = nodeDisk(), clock = systemClock } = given;
+  const deps = { disk, clock };
   const { incarnation, segmentsDirectory, walDirectory, lock } = await openJournalDirectory(disk, directory, options);
   const sources: OfflineJournalReader[] = [];
   const files = await DirectoryFiles.open(disk, segmentsDirectory, { openFilesMax: FILES_MAX, syncFailed: () => {} });

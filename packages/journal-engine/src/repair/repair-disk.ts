@@ -9,7 +9,7 @@
 
 import { join } from 'node:path';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { copyFiles, type Disk, type DiskLock, replaceLog } from '@robustmq/wal';
+import { copyFiles, type Disk, type DiskLock, nodeDisk, replaceLog } from '@robustmq/wal';
 import { readHeader } from '../batch/batch-format.js';
 import { IDENTITY, type Identity, readIdentity, writeIdentity } from '../disk/directory-lock-and-identity.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
@@ -29,29 +29,32 @@ export interface JournalRepairOptions extends Identity {
 }
 
 export interface JournalRepairDeps {
-  readonly disk: Disk;
+  /** Default: the file system. */
+  readonly disk?: Disk;
   /** The metadata store with the shard and segment records. It is only read. */
   readonly meta: MetaClient;
 }
 
 const FILES_MAX = 64;
 
-function checkArguments(options: JournalRepairOptions, deps: JournalRepairDeps): void {
+/** Checks the arguments, and returns the dependencies with their defaults. */
+function resolveDeps(options: JournalRepairOptions, deps: JournalRepairDeps): Required<JournalRepairDeps> {
   checkOptions(check, 'options', options, ['clusterName']);
   check.integer('nodeId', options.nodeId);
   for (const path of check.array('directories', options.directories))
     check.nonEmptyString('one of the directories', path);
-  checkOptions(check, 'deps', deps, ['disk', 'meta']);
+  checkOptions(check, 'deps', deps, ['meta']);
   check.known('the repair', options, ['clusterName', 'nodeId', 'directories', 'stamp']);
   check.known('deps', deps, ['disk', 'meta']);
+  return { disk: deps.disk ?? nodeDisk(), meta: deps.meta };
 }
 
 /** Reports the corruption in each directory, skipping missing ones. Throws like surveyDisk(). */
 export async function inspectJournal(
   options: JournalRepairOptions,
-  deps: JournalRepairDeps,
+  given: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {
-  checkArguments(options, deps);
+  const deps = resolveDeps(options, given);
   const loaded = await new JournalMetadataStore(deps.meta, options.nodeId).load();
   return (await surveyAll(loaded, options, deps)).map(({ damage }) => damage);
 }
@@ -62,9 +65,9 @@ export async function inspectJournal(
  */
 export async function repairJournal(
   options: JournalRepairOptions & { readonly stamp: string },
-  deps: JournalRepairDeps,
+  given: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {
-  checkArguments(options, deps);
+  const deps = resolveDeps(options, given);
   check.string('stamp', options.stamp);
   const { disk, meta } = deps;
   const loaded = await new JournalMetadataStore(meta, options.nodeId).load();
@@ -88,7 +91,7 @@ export async function repairJournal(
 async function surveyAll(
   loaded: LoadedRegistry,
   { directories, ...identity }: JournalRepairOptions,
-  { disk }: JournalRepairDeps,
+  { disk }: Required<JournalRepairDeps>,
 ): Promise<readonly SurveyedDisk[]> {
   const surveyed: SurveyedDisk[] = [];
   const identities = new Map<string, string>();

@@ -5,7 +5,6 @@ import {
   CHECK_OPTIONS,
   CONNECTION_OPTIONS,
   FLAPPING_OPTIONS,
-  type OptionFacts,
   type OptionsOf,
   type OptionTable,
   SESSION_OPTIONS,
@@ -26,11 +25,6 @@ type AllOf<Union> = (Union extends unknown ? (one: Union) => void : never) exten
 
 /** @internal A configuration with every setting in the option tables, so that the compiler reports a missing one. */
 export type BrokerSettings = AllOf<EachSetting>;
-
-/** Settings that `reconfigure()` can change on a running broker. */
-export const CHANGEABLE_SETTINGS: readonly string[] = Object.values<OptionFacts>(CONNECTION_OPTIONS).flatMap(
-  ({ setting, appliesOnReload }) => (setting !== undefined && appliesOnReload ? [setting] : []),
-);
 
 /** Settings whose defaults adapt to the node's memory (limits/payload-limits.ts, limits/memory-shares.ts). */
 const ADAPTIVE_SETTINGS: readonly string[] = [
