@@ -85,7 +85,7 @@ it('one node: connected clients receive the messages again, from a time in the z
   ]);
   const done = await run('billing', '--json');
   expect(done.stderr).toBe(`Rewinding "billing" from ${from}\n`);
-  expect(JSON.parse(done.stdout)).toMatchObject({ outcome: 'rewound', messages: 50 });
+  expect(JSON.parse(done.stdout)).toMatchObject({ rewound: true, messageCount: 50 });
   expect((await run('--', odd)).stdout).toContain(
     `"--x ../%2F<b>'$(id)\\u202e" is rewound by 50 messages of orders/#.`,
   );
