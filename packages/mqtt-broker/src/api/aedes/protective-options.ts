@@ -1,8 +1,9 @@
 // aedes ignores unknown options, and admits anonymous clients. Neither may defeat a protection that a program states.
 
 import { nearestKey } from '@robustmq/stdx/spelling-suggestion';
-import type { CreateBrokerOptions } from '../../composition-root/create-broker-options.js';
+import type { ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from '../../protocol/errors.js';
+import type { BrokerOptions } from '../options/options.js';
 
 /** What to use instead of each name that states a protection, but is not an option. */
 const REFUSED: ReadonlyMap<string, string> = new Map([
@@ -40,7 +41,9 @@ export function refuseProtection(name: string, isKnown: boolean): void {
   throw refuse(`Aedes has no option ${name}: ${REFUSED.get(nearest) ?? `did you mean ${nearest}?`}`);
 }
 
-interface ReplacedOptions extends Pick<CreateBrokerOptions, 'directory' | 'storage'> {
+interface ReplacedOptions {
+  readonly directory?: string | undefined;
+  readonly storage?: ShardStorage | undefined;
   readonly persistence?: unknown;
   readonly mq?: unknown;
   readonly cluster?: unknown;
@@ -61,7 +64,7 @@ const LOGINS = ['users', 'passwordFile', 'certificate', 'psk', 'jwt', 'http'];
 
 const hasLogin = (auth: unknown): boolean => LOGINS.some((name) => (Object(auth)[name] ?? 'none') !== 'none');
 
-type AccessOptions = Pick<CreateBrokerOptions, 'auth' | 'listeners'>;
+type AccessOptions = Pick<BrokerOptions, 'auth' | 'listeners'>;
 
 /** Admits anonymous clients from everywhere, as aedes does. Where there is a login, createBroker()'s default applies. */
 export function withAnonymousDefault({ auth, listeners }: AccessOptions): AccessOptions {
