@@ -58,6 +58,21 @@ async function membersOf(cluster: ServingTogether): Promise<string> {
     TIMEOUT_MS,
   );
 
+  it(
+    '`config check`, which precedes the restart in a package upgrade, fails only for a node that has a peer',
+    async () => {
+      await using cluster = await ServingTogether.prepare([1, 2]);
+      const join = cluster.grpcOf(1);
+      const check = (node: number) => runCommand(['config', 'check', '--data-path', cluster.pathOf(node)], { env });
+      await cluster.run(1, { join }, { ...OLD, peers: 'join', env, args: ['--bootstrap'] });
+      expect(await check(1)).toMatchObject({ code: 0 });
+      await cluster.run(2, { join, roles: 'journal' }, { ...OLD, peers: 'join', env });
+      for (const node of [1, 2])
+        expect(await check(node)).toMatchObject({ code: 78, stderr: expect.stringMatching(ADVICE) });
+    },
+    TIMEOUT_MS,
+  );
+
   it.each(['robust-server', 'meta-only'] as const)(
     'a new member that runs %s is refused before it gets a vote',
     async (app) => {

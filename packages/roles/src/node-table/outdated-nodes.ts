@@ -59,6 +59,12 @@ export async function assertNoOutdatedNode(
   }
 }
 
+/** Returns why the node `self` would be refused if it restarted with this release now. Errors: MetaError. */
+export async function whyNoRollingUpgrade(self: number, meta: MetaClient): Promise<string | undefined> {
+  const outdated = (await listNodes(meta)).find((node) => node.nodeId !== self && isOutdated(node));
+  return outdated && `${describe(outdated)}. ${ADVICE}`;
+}
+
 const describe = ({ nodeId, version }: NodeRecord): string =>
   `node ${nodeId} runs release ${version}, but a rolling upgrade needs ${PEER_RELEASE_MIN} or later`;
 

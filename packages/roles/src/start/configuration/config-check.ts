@@ -1,7 +1,7 @@
 // `config check`: finds every configuration error that would fail startup, and TLS files that do not work. It neither
 // starts the server nor writes files.
 // If a server is running on the same data directory, the command reads its stored settings and rules, checks its
-// Redis, and does not report its ports as conflicts. No other server is contacted.
+// Redis and the releases of its peers, and does not report its ports as conflicts. No other server is contacted.
 
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import {
@@ -23,6 +23,7 @@ import { assertJoinRecordUsable } from '../../join/damaged-record.js';
 import { checkCertificates } from '../../node/certificate-files.js';
 import type { AppIdentity } from '../../node/node.js';
 import { withRunningAddresses } from '../../node/running-server.js';
+import { whyNoRollingUpgrade } from '../../node-table/outdated-nodes.js';
 import { metaClientFor } from '../../rpc-clients/create-meta-client.js';
 import { isRetryable } from '../../rpc-clients/retry-until-ready.js';
 import { withMetadata } from '../../rpc-clients/with-metadata-client.js';
@@ -121,6 +122,8 @@ export async function checkConfig(
     for (const warning of [...warnings, overrideWarning(loaded, stored.config), ...(await storedRuleWarnings(stored))])
       if (warning !== undefined) print(`warning: ${warning}`);
   }
+  const refusal = await refusalByPeers(loaded);
+  if (refusal !== undefined) problems.push(refusal);
   const [firstProblem] = problems;
   if (firstProblem === undefined) return;
   const all = `${problems.length} errors:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
@@ -130,6 +133,17 @@ export async function checkConfig(
 /** Returns the errors in the rules, filters, routes and files that only a broker reads. */
 export async function brokerProblems({ app, loaded }: Pick<ConfigCheck, 'app' | 'loaded'>): Promise<string[]> {
   return (await validateSettings({ app, clock: systemClock }, loaded)).filter(isError).map(({ message }) => message);
+}
+
+/** A package upgrade must not stop a node that could not return. Without the metadata, the next start decides. */
+async function refusalByPeers(loaded: LoadedConfig): Promise<string | undefined> {
+  const { data_path: dataPath, node_id: nodeId } = loaded.config;
+  try {
+    if ((await readRunningServer(dataPath)) === undefined) return undefined;
+    return await withMetadata(await withRunningAddresses(loaded), (meta) => whyNoRollingUpgrade(nodeId, meta));
+  } catch {
+    return undefined;
+  }
 }
 
 /** Access rules in the metadata can only be read through a server that is running. */
