@@ -120,6 +120,7 @@ it.each([
   ['settings: { mqtt: { topics: { streams: ["a a/#"] } } }', 'the setting streams'],
   ['split: { enabled: true, broker: { settings: { kafka: { partitions: ["a=2"] } } } }', 'the setting partitions'],
   ['env: [{ name: ROBUSTMQ_JOURNAL__RETENTION_MS, value: "5" }]', 'ROBUSTMQ_JOURNAL__RETENTION_MS'],
+  ['env: [{ name: ROBUSTMQ_MQTT__TOPICS__STREAMS, value: "a a/#" }]', 'ROBUSTMQ_MQTT__TOPICS__STREAMS'],
 ])('refuses %s, with which no pod would start', async (values, name) => {
   await expect(upgrade('', values)).rejects.toThrow(name);
 });
@@ -129,7 +130,8 @@ it('accepts current settings that resemble refused ones', async () => {
   mqtt: { topics: { streams: [] } }
   kafka: { topics: { a: { partitions: 2 } } }
   queues: { jobs_ms: { filter: a } }
-  bridges: { b: { headers: { delay_ms: "5" } } }`;
+  bridges: { b: { headers: { delay_ms: "5" } } }
+env: [{ name: ROBUSTMQ_MQTT__TOPICS__STREAMS, value: "[]" }]`;
   expect(await upgrade('', settings)).toEqual({ robustmq: 3 });
 });
 
