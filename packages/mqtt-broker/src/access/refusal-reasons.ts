@@ -1,5 +1,5 @@
-// The words by which a reason names the origin of a refusal. Events carry only the reason, and so does the dry run of
-// releases up to 0.11. Nodes of those releases write and match these words, so they must not change.
+// The words by which a reason names the origin of a refusal. Events carry only the reason, and peers match these words,
+// so they must not change.
 
 const PLUGIN = 'plug-in ';
 export const LOGIN_PERMISSIONS_IN = 'the permissions in ';
