@@ -271,6 +271,14 @@ describe('salvage()', () => {
     expect([await salvage(), await salvaged()]).toEqual([{ damagedBytes: 0, lostShards: 0 }, labels(6)]);
   });
 
+  it('loses nothing with a damaged filter', async () => {
+    await store(labels(3));
+    await store([]);
+    flip(table(), fs.readFileSync(table()).indexOf('filter.leveldb'));
+    await expect(stored()).rejects.toMatchObject(DAMAGED);
+    expect([await salvage(), await salvaged()]).toEqual([{ damagedBytes: 0, lostShards: 0 }, labels(3)]);
+  });
+
   it('assigns no offset twice, and finds records by key and tag, if a head and indexes are lost', async () => {
     await store(labels(300));
     await store([]);

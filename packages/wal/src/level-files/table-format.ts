@@ -43,7 +43,9 @@ export function decodeFooter(
 export function* extentsIn(block: Buffer): Generator<Extent> {
   const stored = block.subarray(0, -TRAILER_BYTES);
   const content = block[stored.length] === 0 ? stored : decompress(stored);
-  const cursor = new Cursor(content.subarray(0, -4 * (content.readUInt32LE(content.length - 4) + 1)));
+  const positions = content.readUInt32LE(content.length - 4);
+  if (positions === 0) return; // an emptyBlock()
+  const cursor = new Cursor(content.subarray(0, -4 * (positions + 1)));
   while (!cursor.isAtEnd) {
     cursor.varint();
     const keyBytes = cursor.varint();
