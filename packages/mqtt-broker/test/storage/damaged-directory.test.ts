@@ -92,9 +92,8 @@ it('continues with what is intact after the step that the error names', async ()
         const { damagedBytes, lostShards } = await LevelShardStorage.salvage({ directory: messages, target });
         fs.rmSync(messages, { recursive: true });
         fs.renameSync(target, messages);
-        // A block of a table has about 4 KiB. The first has the position of the queue.
-        const hasLostQueue = lostShards > 0 || message.includes('.ldb is corrupt at byte 0)');
-        lostMax = hasLostQueue || damagedBytes > 4500 ? JOBS.length : Math.min(damagedBytes, 21);
+        // A block of a table has about 4 KiB.
+        lostMax = lostShards > 0 || damagedBytes > 4500 ? JOBS.length : Math.min(damagedBytes, 21);
       }
       return await start();
     });
@@ -104,3 +103,25 @@ it('continues with what is intact after the step that the error names', async ()
   }
   expect([...steps].sort()).toEqual(['repair', 'salvage']);
 }, 300_000);
+
+it('delivers the intact jobs of a queue whose position is lost, and none to a new queue', async () => {
+  fs.rmSync(directory, { recursive: true, force: true });
+  fs.cpSync(join(root, 'original'), directory, { recursive: true });
+  const messages = join(directory, 'messages');
+  const table = join(messages, fs.readdirSync(messages).find((name) => name.endsWith('.ldb')) ?? '');
+  fs.writeFileSync(table, fs.readFileSync(table).fill(0, 0, 16)); // the first block has the positions
+  const target = join(root, 'salvaged');
+  await LevelShardStorage.salvage({ directory: messages, target });
+  fs.rmSync(messages, { recursive: true });
+  fs.renameSync(target, messages);
+  const broker = await createBroker({
+    directory,
+    logger: nullLogger,
+    engine: { queues: { audit: { filter: 'orders/#' } } },
+  });
+  const audited: string[] = [];
+  await broker.work('audit', 'orders/#', ({ payload }) => void audited.push(checkedLabelOf(Buffer.from(payload))));
+  await publish(broker, 'new');
+  await until(() => audited.includes('new'));
+  expect([audited[0], (await drain(broker)).slice(-181)]).toEqual(['new', [...JOBS.slice(-180), 'new']]);
+});

@@ -12,6 +12,7 @@ import { copyIntactLevelFiles, isLevelLocked } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
+import { SALVAGED_GROUP } from '../contract/salvaged-group.js';
 import { LevelCatalogue } from './level-catalogue.js';
 import {
   heldByAnother,
@@ -23,6 +24,7 @@ import {
 } from './level-database.js';
 import {
   deletingKey,
+  groupKey,
   headKey,
   INDEX_RANGES,
   type KeyRange,
@@ -38,7 +40,7 @@ import {
 } from './level-keys.js';
 import { resolveLevelStorageOptions } from './level-options.js';
 import type { LevelShard } from './level-shard-state.js';
-import { decodeOffset, decodeRecord, encodeHead, encodeNewest, encodeNumber } from './level-values.js';
+import { decodeOffset, decodeRecord, encodeHead, encodeNewest, encodeNumber, encodeOffset } from './level-values.js';
 
 export interface LevelSalvageOptions {
   /** The directory of the damaged database. */
@@ -127,7 +129,11 @@ async function restoreInvariants(database: LevelDatabase): Promise<number> {
   return nameless.size;
 }
 
-async function restoreShard(database: LevelDatabase, { number, head }: LevelShard, committed: number): Promise<void> {
+async function restoreShard(
+  database: LevelDatabase,
+  { name, number, head }: LevelShard,
+  committed: number,
+): Promise<void> {
   let { end, lastTimestampMs } = head;
   let payloadBytes = 0;
   for await (const page of pagesOf(database, recordRange(number, 0, Number.MAX_SAFE_INTEGER))) {
@@ -144,7 +150,8 @@ async function restoreShard(database: LevelDatabase, { number, head }: LevelShar
     if (operations.length > 0) await database.write(operations, { sync: true });
   }
   const restored = { ...head, end: Math.max(end, committed), lastTimestampMs, payloadBytes };
-  await database.write([put(headKey(number), encodeHead(restored))], { sync: true });
+  const mark = put(groupKey(SALVAGED_GROUP, name), encodeOffset(head.logStart));
+  await database.write([put(headKey(number), encodeHead(restored)), mark], { sync: true });
 }
 
 function put(key: Buffer, value: Buffer): LevelOperation {
