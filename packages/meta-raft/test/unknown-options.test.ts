@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { connectMeta, fetchMembership, fetchSnapshot, tlsCredentials } from '../src/client/index.js';
+import { checkEndpoint } from '../src/client/call-member.js';
+import { connectMeta, fetchMembership, fetchSnapshot, type MemberStatus, tlsCredentials } from '../src/client/index.js';
 import { planRepair, repairMetadata, restoreSnapshot, startMeta } from '../src/index.js';
 import { createMemoryMeta } from '../src/memory/memory-meta.js';
 
@@ -27,4 +28,10 @@ it('accepts a key as it was read', async () => {
   const { kvs } = await meta.range({ key: 'a' });
   await meta.transact({ when: [], then: kvs.map((read) => ({ put: Object({ ...read, key: 'b' }) })) });
   expect((await meta.range(Object({ ...kvs[0], key: 'b' }))).kvs[0]?.value.toString()).toBe('first');
+});
+
+it('accepts a member of fetchMembership() as an endpoint', () => {
+  const progress = { endpoint: 'a:1', lag: 0, leader: 1 };
+  const member: MemberStatus = { id: 1, address: 'a:1', role: 'voter', progress, error: 'timeout' };
+  expect(checkEndpoint(member).address).toBe('a:1');
 });

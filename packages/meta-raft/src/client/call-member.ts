@@ -20,7 +20,8 @@ export interface MemberEndpoint {
 }
 
 export function checkEndpoint(endpoint: MemberEndpoint): MemberEndpoint {
-  check.known('an endpoint', endpoint, ['address', 'secret', 'credentials']);
+  // A member of fetchMembership() may be passed as it was read.
+  check.known('an endpoint', endpoint, ['address', 'secret', 'credentials', 'id', 'role', 'progress', 'error']);
   return checkOptions('endpoint', endpoint, { required: ['address'], optional: ['secret', 'credentials'] });
 }
 

@@ -88,6 +88,17 @@ it('accepts undefined values, and the own fields of class instances', async () =
   await broker.publish({ ...job, ...Object({ delay: undefined }) });
 });
 
+it.each<[string, (group: object) => object]>([
+  ['authoriser', (hooks) => ({ hooks })],
+  ['passwordfile', (auth) => ({ auth })],
+  ['rule', (acl) => ({ auth: { acl } })],
+  ['clientCertificates', (tls) => ({ listeners: [{ kind: 'tls', port: 0, tls }] })],
+])('refuses the misspelled protection %s in a class instance', async (name, optionsWith) => {
+  class Settings {}
+  const started = createBroker(optionsWith(Object.assign(new Settings(), { [name]: {} })));
+  await expect(started).rejects.toThrow(`has no option ${name}: did you mean`);
+});
+
 it('logs a refused publish() as an error', async () => {
   const error = jest.fn();
   await using test = await TestBroker.start({ logger: { ...nullLogger, error } });
@@ -138,6 +149,20 @@ it.each([
 ])('Aedes refuses %s', async (name) => {
   const started = Aedes.createBroker({ logger: {}, [name]: {} });
   await expect(started).rejects.toMatchObject({ code: 'INVALID_OPTION', message: expect.stringContaining(name) });
+});
+
+it('Aedes ignores a setting that states no protection because it is false', async () => {
+  const aedes = await Aedes.createBroker({ logger: {}, ...Object({ tls: false }) });
+  await new Promise((resolve) => aedes.close(() => resolve(undefined)));
+});
+
+it('checkAccess() accepts the fields of a client that a hook has received', async () => {
+  const request = { clientId: '', username: undefined, action: 'publish', topic: 'a' } as const;
+  const spread = { ...request };
+  await using test = await TestBroker.start({ hooks: { onConnected: (client) => void Object.assign(spread, client) } });
+  await test.connect();
+  expect(spread.clientId).not.toBe('');
+  expect(await test.broker.checkAccess(spread)).toEqual(await test.broker.checkAccess(request));
 });
 
 it('Aedes accepts persistence and mq only beside their replacements', () => {
