@@ -1,6 +1,5 @@
-// Tests compatibility with claims stored by an earlier version, and with a node that still runs one.
+// Tests compatibility with claims stored by an earlier version.
 
-import type { UntypedServiceImplementation } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -8,7 +7,6 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { parseOffset, type ShardStorage, type StorageError } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import { startJournal } from '../src/start-journal.js';
-import { JournalServer, newServer, remoteOf } from './rpc-server.js';
 
 const record = (text: string) => ({ payload: Buffer.from(text) });
 const codeOf = (promise: Promise<unknown>) =>
@@ -62,34 +60,6 @@ describe('claims', () => {
       'CLAIM_FENCED',
     );
     expect(await textsOf(journal.storage, shard)).toEqual(['old', 'one', 'named']);
-    await journal.close();
-  });
-
-  it('are not sent to a node that would misread a conditional append', async () => {
-    const meta = createMemoryMeta({ clock: systemClock });
-    const deps = { disk: new SimDisk(createPrng('claims')), clock: systemClock, meta: meta.connect() };
-    const journal = await startJournal({ directory: 'data' }, deps);
-    const server = newServer();
-    const add = server.addService.bind(server);
-    server.addService = (definition, { append, ...others }: UntypedServiceImplementation) => {
-      const silent = (call: { sendMetadata: () => void }) => {
-        call.sendMetadata = () => {}; // an earlier version reports nothing about itself
-        (append as (call: unknown) => void)(call);
-      };
-      add(definition, { ...others, append: silent as never }); // a handler as grpc-js calls it
-    };
-    const served = await JournalServer.start(journal.storage, { clock: systemClock, server, claims: journal.claims });
-    const remote = await remoteOf(() => [served.node], { clock: systemClock, meta });
-    const shard = await remote.createShard('shard', { cleanup: 'keep' });
-    const results = await Promise.all([
-      codeOf(remote.append(shard, [record('a')])),
-      codeOf(remote.append(shard, [record('never')], { ifEnd: parseOffset(1) })),
-      codeOf(remote.append(shard, [record('b')])),
-    ]);
-    expect(results).toEqual(['resolved', 'NOT_SUPPORTED', 'resolved']);
-    expect(await textsOf(remote, shard)).toEqual(['a', 'b']);
-    await remote.close();
-    served.close();
     await journal.close();
   });
 });

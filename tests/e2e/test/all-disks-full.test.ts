@@ -33,7 +33,7 @@ const LOOK_MS = 100;
     }
     const cluster = await ServingTogether.start(NODES, (node) => ({
       'journal.data_dirs': join(diskOf(node), 'journal'),
-      'journal.disk_reserve_size': '10MB',
+      'journal.disk_reserve_size': '10000000B',
     }));
     cleanups.push(async () => cluster[Symbol.asyncDispose]());
     const health = () =>

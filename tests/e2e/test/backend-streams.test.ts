@@ -52,6 +52,7 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
         'storage.type': type,
         'mqtt.topics.watch': '["freezer silent=1s"]',
         'queues.workers.filter': 'jobs/#',
+        'queues.workers.max_deliveries': 'off', // dead letters would have a stream of their own
         ...Object.fromEntries(backend),
       };
       await using node = await ServingTogether.prepare([1]);

@@ -101,13 +101,13 @@ function newBytesIn(output: string): number {
     const repaired = await reader.type(PAGE, CREATE, { own: { '--keep 7': '--keep 1' } });
     expect(repaired).toMatch(/deleted 2 old backups/);
     const listed = await run('backups', 'list', '--from', LOCATION, '--json', '--config', 'robust-server.toml');
-    const backups: { createdMs: number; bytes: number }[] = JSON.parse(listed.stdout);
+    const backups: { createdAt: string; sizeBytes: number }[] = JSON.parse(listed.stdout);
     const stored = await objects.list('files/', { max: 1000 });
-    expect(backups).toMatchObject([{ bytes: stored.reduce((sum, { size }) => sum + size, 0) }]);
+    expect(backups).toMatchObject([{ sizeBytes: stored.reduce((sum, { size }) => sum + size, 0) }]);
     const settings = await objects.read(stored.find(({ key }) => key.endsWith('.toml'))?.key ?? '');
     expect(settings?.toString()).toContain('[backup.s3]');
     expect(settings?.toString()).not.toContain(secret);
-    const createdSeconds = (backups[0]?.createdMs ?? 0) / 1000;
+    const createdSeconds = Date.parse(backups[0]?.createdAt ?? '') / 1000;
     expect(await original.metric()).toBe(createdSeconds);
     expect(await reader.type(PAGE, `robust-server backups check --from ${LOCATION}`)).toMatch(/ is valid: /);
 

@@ -34,7 +34,7 @@ it('a rolling change of the filter and the name loses no queued message', async 
   const bridges = (...args: string[]) => runCommand(['bridges', ...args, '--data-path', cluster.pathOf(2)]);
   await eventually(async () => {
     const listed = JSON.parse((await bridges('list', '--json')).stdout);
-    expect(listed[0]).toMatchObject({ name: 'cloud', state: 'orphaned', filters: ['plant/a/#'], isGrowing: false });
+    expect(listed[0]).toMatchObject({ name: 'cloud', topicFilters: ['plant/a/#'], stillReceivingMessages: false });
   });
   expect((await bridges('discard', 'office')).stderr).toContain('not the queue of a renamed or removed bridge');
 

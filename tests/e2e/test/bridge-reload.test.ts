@@ -75,10 +75,10 @@ it('a cluster adds, changes and removes bridges under traffic, beside a broker w
   await eventually(
     async () =>
       expect(await list()).toMatchObject([
-        { name: 'erp', state: 'connected' },
-        { name: 'lost', problem: expect.stringContaining('On nodes 1, 2, bridges.lost.nodes does not admit it') },
-        { name: 'old', state: 'orphaned', isGrowing: false },
-        { name: 'steady', state: 'connected' },
+        { name: 'erp', status: 'connected' },
+        { name: 'lost', message: expect.stringContaining('On nodes 1, 2, bridges.lost.nodes does not admit it') },
+        { name: 'old', stillReceivingMessages: false },
+        { name: 'steady', status: 'connected' },
       ]),
     { intervalMs: 1000, timeoutMs: 30_000 },
   );

@@ -25,7 +25,7 @@ async function start(dataPath: string) {
   }, 50);
   const died = server.exited.then(() => {
     clearInterval(sampling);
-    throw new Error(`the server has ended:\n${server.transcript().slice(-3000)}`);
+    throw new Error(`the server has ended:\n${server.text.slice(0, 3000)}`);
   });
   died.catch(() => {});
   cleanups.push(() => server.end('SIGKILL'));

@@ -42,7 +42,7 @@ async function mountDisk(content: 'the journal' | 'everything'): Promise<Place> 
 
 /** Uses reserves that leave space for messages on such a small disk. */
 function start({ dataPath, journal }: Place, set: Readonly<Record<string, string>> = {}): ServerProcess {
-  const reserves = { 'journal.disk_reserve_size': '10MB', 'meta.disk_reserve_size': '1MB' };
+  const reserves = { 'journal.disk_reserve_size': '10000000B', 'meta.disk_reserve_size': '1000000B' };
   const server = new ServerProcess({ dataPath, set: { 'journal.data_dirs': journal, ...reserves, ...set } });
   cleanups.push(() => server.end('SIGKILL'));
   return server;
@@ -116,7 +116,7 @@ function hasBallast(directory: string): boolean {
     await until(() => hasBallast(join(place.dataPath, 'meta')));
     await first.end('SIGKILL');
     fill(place.filler);
-    const server = start(place, { 'meta.disk_reserve_size': '60MB' });
+    const server = start(place, { 'meta.disk_reserve_size': '60000000B' });
     expect((await server.exited).code).not.toBe(0);
     expect(server.text).toMatch(/\S+meta has \d+ MiB free\. Free disk space: startup needs more than 58 MiB/);
   }, 60_000);
@@ -126,7 +126,7 @@ function hasBallast(directory: string): boolean {
   'a nearly full disk admits a client with a will, and reports that it is not stored',
   async () => {
     const place = await mountDisk('everything');
-    const { mqtt: address, http } = await start(place, { 'meta.disk_reserve_size': '10MB' }).ready();
+    const { mqtt: address, http } = await start(place, { 'meta.disk_reserve_size': '10000000B' }).ready();
     await until(() => [place.journal, join(place.dataPath, 'meta')].every(hasBallast));
     leaveFree(place.filler, 8_000_000);
     const isReported = async () =>

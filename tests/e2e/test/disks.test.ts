@@ -86,7 +86,7 @@ describe('a broker with two disks', () => {
     for (const directory of directories) await mkdir(directory);
     const server = new ServerProcess({
       dataPath: join(scratch, 'data'),
-      set: { 'journal.data_dirs': directories.join(','), 'journal.disk_reserve_size': '1MB' },
+      set: { 'journal.data_dirs': directories.join(','), 'journal.disk_reserve_size': '1000000B' },
     });
     cleanups.push(() => server.end('SIGKILL'));
     const { mqtt: address, http } = await server.ready();

@@ -99,7 +99,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
       Object.entries({ ...settings, cluster_name: cluster }).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
     expect(await runCommand(['acls', 'add', '10-all', 'allow all #', ...flags('one')])).toMatchObject({ code: 0 });
     const listed = (cluster: string) => runCommand(['acls', 'list', ...flags(cluster)]);
-    expect(await listed('one')).toMatchObject({ code: 0, stdout: '10-all: allow all #\n' });
+    expect(await listed('one')).toMatchObject({ code: 0, stdout: expect.stringMatching(/^10-all +allow all #$/m) });
     expect(await listed('two')).toMatchObject({ code: 0, stdout: '' });
   }, 30_000);
 

@@ -86,8 +86,8 @@ async function connectFrom(localAddress: string, front: string): Promise<MqttCli
     const balancer = await startBalancer({ front, mqttPort, httpPort });
 
     const silent: MqttClient[] = [];
-    const brokers = async () => (await runCommand(['nodes', 'list', '--data-path', cluster.pathOf(3)])).stdout;
-    while ((await brokers()).includes(' 0 clients')) silent.push(await connectFrom('127.0.0.9', front));
+    const nodes = async () => (await runCommand(['nodes', 'list', '--json', '--data-path', cluster.pathOf(3)])).stdout;
+    while (/"connectedClients": ?0\b/.test(await nodes())) silent.push(await connectFrom('127.0.0.9', front));
     expect((await runCommand(['clients', 'list', '--data-path', cluster.pathOf(3)])).stdout).toContain('127.0.0.9');
     await using load = await CheckedLoad.start([front], 1, LIGHT);
     await load.allGoOn();

@@ -65,7 +65,7 @@ describe('a server on a terminal', () => {
     expect(await adding.ended()).toBe(0);
     expect(adding.lines.join('\n')).not.toContain('secret');
     const users = await runCommand(['users', 'list', '--data-path', dataPath]);
-    expect(users.stdout).toBe('ann\n');
+    expect(users.stdout).toMatch(/^USER .*\nann .*\n$/);
 
     const status = open(`${SERVER} status --data-path ${dataPath}`);
     expect(await status.ended()).toBe(0);
@@ -114,13 +114,14 @@ describe('clients', () => {
     const press = await mqtt.connectAsync(`mqtt://${address}`, { ...options, clientId: 'press-4' });
     const pump = await mqtt.connectAsync(`mqtt://${address}`, { ...options, clientId: 'pump-7' });
     expect((await run('list')).stdout.trim().split('\n').sort()).toEqual([
-      expect.stringMatching(/^press-4 from 127\.0\.0\.1:\d+, MQTT 5\.0$/),
-      expect.stringMatching(/^pump-7 from /),
+      expect.stringMatching(/^CLIENT /),
+      expect.stringMatching(/^press-4 +- +127\.0\.0\.1:\d+ +5\.0 /),
+      expect.stringMatching(/^pump-7 /),
     ]);
     const gone = new Promise((resolve) => press.once('close', () => resolve('closed')));
     expect((await run('kick', 'press-4')).stdout).toMatch(/^press-4 from 127\.0\.0\.1:\d+ is disconnected\n$/);
     expect(await gone).toBe('closed');
-    expect((await run('list', '--matching', 'p')).stdout).toMatch(/^pump-7 from .*\n$/);
+    expect((await run('list', '--matching', 'p')).stdout).toMatch(/^CLIENT .*\npump-7 .*\n$/);
     expect(pump.connected).toBe(true);
     await pump.endAsync();
   }, 60_000);

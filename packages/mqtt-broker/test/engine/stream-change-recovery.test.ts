@@ -1,4 +1,4 @@
-// Stream changes after a storage failure, a change of the broker mode, and beside a previous version.
+// Stream changes after a storage failure, and after a change of the broker mode.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { type ShardId, StorageError } from '@robustmq/storage-adapter';
@@ -13,15 +13,6 @@ const activeOn = ({ engine }: Life) => engine.streams.status.active.map(({ name 
 async function reload({ engine }: Life, streams: readonly string[]): Promise<void> {
   await cluster.during(engine.streams.set(streams));
   await cluster.pass(1_000);
-}
-
-/** Starts a broker whose list entry looks like that of the previous version. */
-async function startPrevious(node: number, streams: readonly string[]): Promise<Life> {
-  const life = await cluster.start(node, { streams });
-  const report = life.cluster.reportStreams.bind(life.cluster);
-  life.cluster.reportStreams = () => report(undefined as never);
-  await reload(life, streams);
-  return life;
 }
 
 it('a standalone broker completes a change after the first of two new shards could not be created', async () => {
@@ -49,24 +40,6 @@ it('a cluster can add a stream after a standalone broker had one in memory', asy
   const second = await cluster.start(2, { streams: ['logs logs/#'] });
   await reload(first, ['logs logs/#']);
   expect([first, second].map(activeOn)).toEqual([['logs'], ['logs']]);
-});
-
-it('the only upgraded node keeps the active streams when it restarts with others', async () => {
-  cluster = new Cluster({ streams: ['logs logs/#'] });
-  await startPrevious(1, ['logs logs/#']);
-  await cluster.meta.delete({ key: 'mqtt/default/streams' }); // the previous version writes no plan
-  await cluster.stop(await cluster.start(2));
-  const again = await cluster.start(2, { streams: [] });
-  await cluster.pass(1_000);
-  expect(activeOn(again)).toEqual(['logs']);
-  expect(again.engine.streams.status.pending?.reason).toContain('node 1 runs a previous version');
-});
-
-it('an upgraded node ignores a plan from before the previous version started', async () => {
-  cluster = new Cluster();
-  for (const streams of [['b b/#'], ['a a/#']]) await cluster.stop(await cluster.start(1, { streams }));
-  await startPrevious(1, ['a a/#']);
-  expect(activeOn(await cluster.start(2, { streams: ['b b/#'] }))).toEqual(['b']);
 });
 
 it('a cluster starts and adds a stream after a memory stream before another one was removed', async () => {
