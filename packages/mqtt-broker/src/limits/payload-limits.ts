@@ -6,12 +6,16 @@ const UPLOAD_RESERVE_SHARE = 1 / 2;
 const DOWNLOAD_RESERVE_SHARE = 3 / 8;
 /** The part of the whole memory for messages in flight, which are in the heap. */
 const INFLIGHT_SHARE = 1 / 16;
+/** The same for the objects of queued messages. No alarm refuses them, so they must fit into the heap above it. */
+const QUEUED_OBJECTS_SHARE = 1 / 10;
 
 /** Which limits of a subscriber's queue the user has set. The others give way to the allowance of a QoS 0 burst. */
 export interface QueueBurstPolicy {
   readonly burstBytes: number;
   readonly isByteLimitSet: boolean;
   readonly isMessageLimitSet: boolean;
+  /** How many times the node's budget counts a message's objects, unlike its bytes outside the heap. Default 1. */
+  readonly objectWeight?: number;
 }
 
 export interface PayloadLimits {
@@ -52,6 +56,10 @@ export function payloadLimitsOf({ limits, engine }: GivenOptions, memoryLimitByt
       burstBytes: limits?.burstBytesMax ?? burstBytesMax.standard,
       isByteLimitSet: typeof engine?.queuedBytesMax === 'number',
       isMessageLimitSet: typeof engine?.queuedMessagesMax === 'number',
+      objectWeight:
+        typeof engine?.queuedNodeBytesMax === 'number'
+          ? 1
+          : Math.max(1, outgoingBytesMax / (memoryLimitBytes * QUEUED_OBJECTS_SHARE)),
     },
   };
 }

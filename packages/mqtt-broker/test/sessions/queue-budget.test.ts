@@ -164,3 +164,22 @@ describe('A paused subscriber', () => {
     await broker.close();
   });
 });
+
+it.each([
+  [512, undefined, 1.875],
+  [512, 96 * KB * KB, 1],
+  [4096, undefined, 1],
+])('with %i MiB and the limit %s, the objects of a queued message count %d times', async (mib, limit, weight) => {
+  const queuedWith = async (memoryLimitBytes: number) => {
+    const engine = { inflightMax: 1, queuedNodeBytesMax: limit };
+    const broker = await TestBroker.start({ meta: createMemoryMeta(), memoryLimitBytes, engine });
+    const [stuck, publisher] = [await broker.connect(), await broker.connect()];
+    await stuck.subscribe('t', { qos: 1 });
+    for (let n = 0; n < 10; n++) publisher.publish({ topicName: 't', qos: 1, payload: Buffer.of(n) });
+    await broker.idle();
+    const { queuedBytes } = broker.broker.stats;
+    await broker.close();
+    return queuedBytes;
+  };
+  expect((await queuedWith(mib * KB * KB)) / (await queuedWith(KB ** 4))).toBeCloseTo(weight, 1);
+});

@@ -114,7 +114,9 @@ export class QueueMemoryBudget {
 
   #count(message: OutgoingMessage, sign: 1 | -1): void {
     const isOnlyQueue = message.countQueue(sign);
-    const bytes = ENTRY_BYTES + (isOnlyQueue ? message.memoryBytes : 0);
+    const { objectWeight = 1 } = this.bursts;
+    const surcharge = (objectWeight - 1) * (ENTRY_BYTES + (isOnlyQueue ? message.objectBytes : 0));
+    const bytes = ENTRY_BYTES + (isOnlyQueue ? message.memoryBytes : 0) + Math.ceil(surcharge);
     this.bytes += sign * bytes;
     this.#sockets.queuedBytes += sign * bytes;
     if (isOnlyQueue && message.payload.length > SMALL_BYTES_MAX) this.#countAsDownload(message, sign);
