@@ -4,8 +4,14 @@ import { promisify } from 'node:util';
 import { credentials, Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { type MetaForwardServiceServer, MetaForwardServiceService } from '../src/gen/robustmq/raft/v1/raft.js';
+import {
+  type MetaProposalServiceServer,
+  MetaProposalServiceService,
+  type ProposalAnswer,
+  type SubmitRequest,
+} from '../src/gen/robustmq/raft/v1/proposal.js';
 import { GrpcLeaderCalls } from '../src/service/forward-to-leader.js';
+import { encodeResult } from '../src/state/result-codec.js';
 
 const open: (() => void)[] = [];
 afterEach(() => {
@@ -16,12 +22,18 @@ afterEach(() => {
 async function scene() {
   const node = { isLeader: false };
   const connections = new Set<string>();
-  const keepLeaseAlive: MetaForwardServiceServer['keepLeaseAlive'] = (call, answer) => {
+  const submit: MetaProposalServiceServer['submit'] = (call) => {
     connections.add(call.getPeer());
-    answer(null, { outcome: node.isLeader ? { $case: 'ttlMs', value: 1 } : { $case: 'notLeader', value: {} } });
+    call.write({ window: { proposals: 1, bytes: 1024 }, answers: [], leader: '' });
+    call.on('data', ({ proposals }: SubmitRequest) => {
+      const outcome: ProposalAnswer['outcome'] = node.isLeader
+        ? { $case: 'result', value: encodeResult({ kind: 'lease-granted', id: '7', ttlMs: 1, revision: 1 }) }
+        : { $case: 'refusal', value: { code: 'NOT_LEADER', next: 'retry', message: 'This node is not the leader.' } };
+      call.write({ window: undefined, answers: proposals.map(({ id }) => ({ id, outcome })), leader: '' });
+    });
   };
   const server = new Server();
-  server.addService(MetaForwardServiceService, { keepLeaseAlive });
+  server.addService(MetaProposalServiceService, { submit });
   const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure());
   const clock = new ManualClock({ startMs: 0, wallTimeMs: Date.now() });
   const calls = new GrpcLeaderCalls({
