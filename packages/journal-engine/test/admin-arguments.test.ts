@@ -16,7 +16,10 @@ it.each<[string, (wrong: never) => Promise<unknown>]>([
   ['update', (update) => client.updateReplicationPolicy(meta, update)],
   ['nodes', (nodes) => client.previewNodeLoss(meta, { ...loss, nodes })],
   ['nowMs', (nowMs) => client.declareNodesLost(meta, { ...loss, nowMs })],
-  ['directory', (directory) => client.restoreJournal(meta, { ...identity, directory, replicationFactor: 1, from: [] }, deps)],
+  [
+    'directory',
+    (directory) => client.restoreJournal(meta, { ...identity, directory, replicationFactor: 1, from: [] }, deps),
+  ],
   ['directories', (directories) => client.inspectJournal({ ...identity, directories }, deps)],
   ['options', (wrong) => client.repairJournal(wrong, deps)],
 ])('an administration function names a wrong %s', async (name, call) => {

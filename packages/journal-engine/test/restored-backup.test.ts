@@ -33,7 +33,11 @@ async function restored(config: ShardConfig, offsets: readonly number[], ageMs =
     shard: () => ({ end, pages: pages() }),
   };
   const options = { clusterName: 'robustmq', nodeId: 1 };
-  await restoreJournal(meta.connect(), { ...options, directory: '/restored', replicationFactor: 1, from: [], backup }, { disk, clock });
+  await restoreJournal(
+    meta.connect(),
+    { ...options, directory: '/restored', replicationFactor: 1, from: [], backup },
+    { disk, clock },
+  );
   const damage = await inspectJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
   expect(damage).toMatchObject([{ files: [], lost: [], isRefused: false }]);
   const journal = await world.start({ directory: '/restored' });

@@ -171,7 +171,7 @@ it.each([
   [4096, undefined, 1],
 ])('with %i MiB and the limit %s, the objects of a queued message count %d times', async (mib, limit, weight) => {
   const queuedWith = async (memoryLimitBytes: number) => {
-    const engine = { inflightMax: 1, queuedNodeBytesMax: limit };
+    const engine = { inflightMax: 1, ...(limit && { queuedNodeBytesMax: limit }) };
     const broker = await TestBroker.start({ meta: createMemoryMeta(), memoryLimitBytes, engine });
     const [stuck, publisher] = [await broker.connect(), await broker.connect()];
     await stuck.subscribe('t', { qos: 1 });
