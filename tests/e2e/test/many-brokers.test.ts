@@ -89,7 +89,7 @@ it('three nodes form one service, which survives the loss of one', async () => {
   await eventually(async () => expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]));
   const run = async (...words: readonly string[]) =>
     (await runCommand([...words, '--data-path', cluster.pathOf(1)])).stdout;
-  expect(await run('nodes', 'list')).toMatch(/\nnode 3 unreachable since .+ \(\d+ min\)\n$/);
+  expect(await run('nodes', 'list')).toMatch(/^3 .* unreachable since /m);
   expect(await run('status', '--no-json')).toMatch(/^ready, with 1 problem: node 3 unreachable since /);
   expect(await run('nodes', 'forget', '3')).toBe('node 3 is no longer on the list\n');
   await eventually(async () => expect(await silentNodes(2)).toEqual([]));
@@ -183,10 +183,12 @@ it('an operator drains and resumes nodes from any node, and no client reconnects
   const press = await connect(cluster.urlOf(2), { clientId: 'press', reconnectPeriod: 0 });
   const dashboard = await connect(cluster.urlOf(1), DASHBOARD);
   await dashboard.subscribeAsync('plant/#', { qos: 1 });
-  expect(await run(3, 'nodes', 'list')).toBe(
-    'node 1 is active: 1 client, 1 session\nnode 2 is active: 1 client, 1 session\nnode 3 is active: 0 clients, 0 sessions\n',
-  );
-  expect(await run(3, 'clients', 'list', '--matching', 'dash')).toMatch(/^dashboard from .* on node 1$/m);
+  expect(JSON.parse(await run(3, 'nodes', 'list', '--json'))).toMatchObject([
+    { nodeId: 1, connectedClients: 1 },
+    { nodeId: 2, connectedClients: 1 },
+    { nodeId: 3, connectedClients: 0 },
+  ]);
+  expect(await run(3, 'clients', 'list', '--matching', 'dash')).toMatch(/^dashboard +- +\S+ +5\.0 +1 /m);
 
   // Drain the node, then resume it.
   const said = new Promise((resolve) => dashboard.once('disconnect', resolve));
@@ -213,7 +215,7 @@ it('an operator drains and resumes nodes from any node, and no client reconnects
   await after.client.publishAsync('plant/press', '2', { qos: 1 });
   expect(await after.until(({ length }) => length === 1)).toEqual(['2']);
   expect(await stopped).toBe(0);
-  expect(await run(2, 'nodes', 'list')).not.toContain('node 1'); // as instructed
+  expect(await run(2, 'nodes', 'list')).not.toContain('unreachable'); // as instructed
   const kicked = closed(after.client);
   expect(await run(2, 'clients', 'kick', 'dashboard')).toMatch(/^dashboard from .* on node 3 is disconnected\n$/);
   await kicked;

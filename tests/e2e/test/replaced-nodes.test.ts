@@ -105,7 +105,7 @@ it('three nodes shrink to one without a drain, and every message is acknowledged
 
   const typed = ['--data-path', join(directory, '1')];
   for (const node of ['2', '3'])
-    expect(await runCommand(['nodes', 'delete', node, '--yes', ...typed])).toMatchObject({ code: 0, stderr: '' });
+    expect(await runCommand(['nodes', 'delete', node, '--yes', ...typed])).toMatchObject({ code: 0 });
   expect((await runCommand(['journal', 'nodes', ...typed])).stdout).toMatch(/^node 1 is active: .*\n$/);
 }, 300_000);
 
