@@ -183,7 +183,7 @@ it('an operator drains and resumes nodes from any node, and no client reconnects
   const press = await connect(cluster.urlOf(2), { clientId: 'press', reconnectPeriod: 0 });
   const dashboard = await connect(cluster.urlOf(1), DASHBOARD);
   await dashboard.subscribeAsync('plant/#', { qos: 1 });
-  expect(JSON.parse(await run(3, 'nodes', 'list', '--json'))).toMatchObject([
+  expect(JSON.parse(await run(3, 'nodes', 'list', '--json')).items).toMatchObject([
     { nodeId: 1, connectedClients: 1 },
     { nodeId: 2, connectedClients: 1 },
     { nodeId: 3, connectedClients: 0 },
