@@ -139,7 +139,7 @@ export const updateMember = defineOperation({
     const isSame = memberIn(status, id).address === address;
     const occupant = await occupantOf(address, membership, context);
     if (!isSame) assertAllowed(quorum.checkAddressChange(status, { id, address, occupant }));
-    await setMemberAddress({ id, address }, leader, context).catch(asRefusal);
+    await setMemberAddress({ id, address }, leader, { clock: context.clock }).catch(asRefusal);
     const unverified = `Node ${id} does not respond at ${address} yet. Start it there, and check \`members list\`.`;
     return {
       message: `Node ${id} has the address ${address}. List it in join or meta.peers on all nodes.`,
@@ -223,7 +223,7 @@ export const transferLeadership = defineOperation({
     if (target.id === status.leader)
       return { message: `Node ${target.id} is already the leader.`, leaderNodeId: target.id, changed: false };
     assertAllowed(quorum.checkTransfer(status, target));
-    await moveLeader(target.id, leader, context).catch(asRefusal);
+    await moveLeader(target.id, leader, { clock: context.clock }).catch(asRefusal);
     const { leader: leaderNodeId = target.id } = (await membershipWithLeader(context)).status;
     const warnings = leaderNodeId === target.id ? [] : [`Node ${target.id} did not win the election.`];
     return { message: `Node ${leaderNodeId} is the leader.`, warnings, leaderNodeId, changed: true };
