@@ -18,10 +18,13 @@ const built = (name: string, file = 'index'): string =>
   JSON.stringify(join(repositoryRoot, `packages/${name}/dist/${file}.js`));
 const BROKER = `import { createBroker } from ${built('mqtt-broker')};`;
 
+// Node opens hundreds of modules at once while it loads a library.
+const OPEN_FILES_MAX = 1024;
+
 /** Returns the printed lines. Rejects unless the program exits by itself, with 0. */
 async function run(program: string): Promise<string[]> {
   await writeFile(join(directory, 'app.mjs'), program);
-  const command = ['-c', 'ulimit -n 256 && exec "$0" app.mjs', process.execPath];
+  const command = ['-c', `ulimit -n ${OPEN_FILES_MAX} && exec "$0" app.mjs`, process.execPath];
   const { stdout } = await promisify(execFile)('sh', command, { cwd: directory, timeout: 110_000 });
   return stdout.trim().split('\n');
 }
@@ -150,10 +153,10 @@ describe('file descriptors', () => {
     const lines = await run(`${BROKER}
       import { PassThrough } from 'node:stream';
       const broker = await createBroker({ directory: 'data' });
-      for (let i = 0; i < 256; i++) broker.acceptStream(new PassThrough());
+      for (let i = 0; i < ${OPEN_FILES_MAX}; i++) broker.acceptStream(new PassThrough());
       console.log(String(broker.connectionCount));
       process.exit(0);`);
-    expect(lines).toEqual(['96']);
+    expect(lines).toEqual(['768']);
   });
 });
 
