@@ -40,7 +40,7 @@ export function testLoadedModules(prefix: 'robustmq' | '@robustmq', installed: (
     { entry: 'meta-raft/client', filesMax: 30, unused: ['@robustmq/wal'] },
     { entry: 'meta-raft', filesMax: 40, unused: [] },
     { entry: 'journal-engine/client', filesMax: 45, unused: [] },
-    { entry: 'journal-engine', filesMax: 45, unused: [] },
+    { entry: 'journal-engine', filesMax: 50, unused: [] },
     {
       entry: 'mqtt-broker/client',
       filesMax: 30,

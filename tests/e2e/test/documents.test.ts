@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { REMOVED_NAMES } from '../src/earlier-server.js';
 import { itWith } from '../src/it-with.js';
 import { blocksIn, commandsIn, pagesIn } from '../src/manual.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
@@ -59,7 +60,8 @@ it('the guides name only existing commands and flags', () => {
     }),
   );
   expect(lines.length).toBeGreaterThan(100);
-  expect(lines.filter(({ line }) => !isValid(line))).toEqual([]);
+  const isUpgradeStep = (page: string, line: string) => page === 'docs/upgrade.md' && REMOVED_NAMES.includes(line);
+  expect(lines.filter(({ page, line }) => !isValid(line) && !isUpgradeStep(page, line))).toEqual([]);
 });
 
 it.each(['cluster-node.toml', 'robust-server.toml'])('config/%s can join a cluster', async (name) => {
