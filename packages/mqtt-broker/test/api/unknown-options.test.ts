@@ -106,7 +106,7 @@ it('logs a refused publish() as an error', async () => {
   expect(JSON.stringify(error.mock.calls)).toContain('publish() has no option dryrun');
 });
 
-it('publishes again whatever it has handed out', async () => {
+it('republishes any message that it has delivered or returned', async () => {
   const handed = new Map<string, ApplicationMessage>();
   const keep = (source: string) => (message: ApplicationMessage) => void handed.set(source, message);
   await using test = await TestBroker.start({

@@ -92,7 +92,7 @@ export function byName(properties: UserProperties): AedesPropertyNames {
 
 /**
  * The inverse of byName(), which loses the order between names. Properties that were in `before` keep their order
- * [MQTT-3.3.2-18], a changed value keeps its place, and new properties come last.
+ * [MQTT-3.3.2-18], a changed value keeps its position, and new properties come last.
  */
 export function inOrder(names: AedesPropertyNames, before: UserProperties = []): UserProperties {
   const left = new Map(Object.entries(names).map(([name, values]) => [name, [values ?? []].flat()]));
