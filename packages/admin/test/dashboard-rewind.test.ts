@@ -142,7 +142,7 @@ it('retries while the session moves, but not forever', async () => {
     body: { detail: '"billing" is connecting or moving to another node. Nothing was changed. Try again later.' },
   });
   atOwner.mockRestore();
-  jest.spyOn(api.owner.broker.admin, 'client').mockResolvedValueOnce(undefined); // it is on no node
+  jest.spyOn(api.owner.running.admin, 'client').mockResolvedValueOnce(undefined); // it is on no node
   jest.spyOn(api.owner.broker.admin, 'rewindClient').mockResolvedValueOnce({ ...moving, reason: 'unknown' });
   expect((await api.whileTimePasses(api.rewind({}))).body).toMatchObject({ rewound: true, messageCount: 3 });
   expect(elsewhere).not.toHaveBeenCalled();
@@ -151,7 +151,7 @@ it('retries while the session moves, but not forever', async () => {
 
 it('tells an owner that was not asked from one that did not confirm', async () => {
   await using api = await start();
-  const { admin } = api.owner.broker;
+  const { admin } = api.owner.running;
   jest.spyOn(AuditLog.prototype, 'add').mockImplementationOnce(async () => {
     jest.spyOn(admin, 'client').mockImplementationOnce((id) => {
       api.silence(2);

@@ -44,7 +44,7 @@ it('the topics of a gateway are one alarm, one problem and one event each, until
 
 it('a forgotten topic is listed until it is resumed', async () => {
   await using api = await withSilentTopics('gateway', ['attic'], 2);
-  api.broker.broker.admin.silence.configure(['#']);
+  api.broker.running.admin.silence.configure(['#']);
   await api.ask('/watched-topics?topicFilter=attic', { method: 'DELETE' }, 2);
   expect((await api.ask('/silent-topics', {}, 2)).body.forgottenTopics).toEqual(['attic']);
   const resume = async () => (await api.ask('/watched-topics/resume', { body: { topicFilter: '#' } }, 2)).body;
@@ -99,6 +99,6 @@ it('a node that does not respond is named, and forgetting its topics can be retr
 
 it('a node on which the feature is off is named', async () => {
   await using api = await withSilentTopics('gateway', ['attic'], 2);
-  api.brokers[1]?.broker.admin.silence.configure([]);
+  api.brokers[1]?.running.admin.silence.configure([]);
   expect((await api.ask('/silent-topics')).body.notes).toContain('Node 2 has mqtt.topics.watch = [].');
 });

@@ -120,9 +120,9 @@ it('a message that only a viewer receives is not reported as undelivered', async
   await api.logIn();
   const say = async (topic: string) => (await api.ask('/publish', { body: { topic, payload: 'hi' } })).body.message;
   const [here] = api.brokers;
-  here?.broker.admin.messages('hello/#', undefined);
+  here?.running.admin.messages('hello/#', undefined);
   expect(await say('hello/world')).toBe('Delivered to the subscribe command or the dashboard.');
-  here?.broker.admin.topic('other');
+  here?.running.admin.topic('other');
   expect(await say('other')).toMatch(/^Not delivered/);
   await here?.advance(4_000);
   expect(await say('hello/world')).toMatch(/^Not delivered/);
@@ -203,7 +203,7 @@ it('the history preserves a peak among fast messages, starts at the first query,
 it('a publish does not count the subscribers that it has not inspected as delivered', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
-  jest.spyOn(api.broker.broker.admin, 'receivers').mockReturnValue({ receivers: [], more: 100 });
+  jest.spyOn(api.broker.running.admin, 'receivers').mockReturnValue({ receivers: [], more: 100 });
   const { body } = await api.ask('/publish', { body: { topic: 'a' } });
   expect(body).toMatchObject({ delivered: 0, message: 'The outcome for 100 subscriptions was not inspected.' });
 });

@@ -55,7 +55,7 @@ const withDeadLetter =
   };
 
 async function withWatched(api: DashboardFixture, topicName: string): Promise<Sample> {
-  api.broker.broker.admin.silence.configure(['#']);
+  api.broker.running.admin.silence.configure(['#']);
   await api.broker.broker.publish({ topicName, payload: Buffer.from('1') });
   return { input: { topicFilter: topicName } };
 }
@@ -70,7 +70,7 @@ const WATCHED_TOPICS: Samples = {
   forgetWatchedTopics: (api) => withWatched(api, 'watched/2'),
   resumeWatchedTopics: async (api) => {
     const sample = await withWatched(api, 'watched/3');
-    await api.broker.broker.admin.silence.forget('watched/3');
+    await api.broker.running.admin.silence.forget('watched/3');
     return sample;
   },
 };

@@ -142,7 +142,7 @@ class Accounts {
   /** The queue and the discard records give only counts. With `isDrained`, nothing may be queued. */
   async violation({ isDrained, isOnce }: Record<'isDrained' | 'isOnce', boolean>): Promise<string | undefined> {
     const letters = await this.#deadLetters();
-    const queued = isDrained ? 0 : await this.#two.edge.broker.admin.bridges.queuedFor('$bridge/cloud');
+    const queued = isDrained ? 0 : await this.#two.edge.running.admin.bridges.queuedFor('$bridge/cloud');
     const where = (test: (message: Accepted, id: string) => boolean) =>
       [...this.accepted].flatMap(([id, message]) => (test(message, id) ? id : []));
     const isOpen = (id: string) => !this.#arrivedMs.has(id) && !letters.has(id);

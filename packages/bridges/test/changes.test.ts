@@ -70,7 +70,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     ])('has each message once while a stream is %s at runtime', async (_, before, after) => {
       await using edge = await ChangingEdge.start(target, { out: ['s/#'], streams: before });
       if (state === 'online') await edge.drain();
-      const { streams, admin } = edge.two.edge.broker;
+      const { streams, admin } = edge.two.edge.running;
       let count = 0;
       // Publish between all steps in which the bridge changes its subscriptions.
       const subscriptionsOf = admin.bridges.subscriptionsOf.bind(admin.bridges);
@@ -93,7 +93,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
 
   it('has each message once if a new stream is removed while the bridge moves to it', async () => {
     await using edge = await ChangingEdge.start(target, { out: ['s/#'] });
-    const { streams, admin } = edge.two.edge.broker;
+    const { streams, admin } = edge.two.edge.running;
     const subscriptionsOf = admin.bridges.subscriptionsOf.bind(admin.bridges);
     admin.bridges.subscriptionsOf = async (clientId) => {
       const all = await subscriptionsOf(clientId);

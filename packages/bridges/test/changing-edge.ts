@@ -83,7 +83,7 @@ export class ChangingEdge implements AsyncDisposable {
   }
 
   async subscriptionsOf(name = 'cloud'): Promise<string[] | undefined> {
-    const all = await this.two.edge.broker.admin.bridges.subscriptionsOf(`$bridge/${name}`);
+    const all = await this.two.edge.running.admin.bridges.subscriptionsOf(`$bridge/${name}`);
     return all?.map(({ filter, state }) => `${filter} ${state}`);
   }
 

@@ -110,8 +110,8 @@ export async function runHistory(seed: number): Promise<string | undefined> {
   device.hear();
   const arrived = numbersOf(await allOf(two, two.cloud, 'reader'));
   const letters = await allOf(two, two.edge, 'letters');
-  const retainedAt = ({ broker }: TwoBrokers['edge']) =>
-    KEYS.map((key) => checkedLabelOf(String(broker.admin.topic(key).retained?.payload ?? 'none'))).join();
+  const retainedAt = ({ running }: TwoBrokers['edge']) =>
+    KEYS.map((key) => checkedLabelOf(String(running.admin.topic(key).retained?.payload ?? 'none'))).join();
   const first = new Set(arrived);
   const refused = new Set(numbersOf(letters));
   const missing = device.acknowledged.filter((number) => !first.has(number) && !refused.has(number));

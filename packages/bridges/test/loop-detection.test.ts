@@ -21,7 +21,7 @@ async function goRound(routes: Pick<BridgeSettings, 'in' | 'out'>, options: Test
   };
   const readers = await Promise.all(ring.map((broker) => broker.connect()));
   for (const reader of readers) await reader.subscribe('ring/#', { qos: 0 });
-  const ids = await Promise.all(ring.map(({ broker }) => broker.clusterId()));
+  const ids = await Promise.all(ring.map(({ running }) => running.clusterId()));
   const settings = { url: ['mqtt://next'], path: true, published_at: false, keep_alive_seconds: 60, notify: false };
   const bridges = ring.flatMap((here, n) =>
     steps.flatMap((step) =>
@@ -33,7 +33,7 @@ async function goRound(routes: Pick<BridgeSettings, 'in' | 'out'>, options: Test
           logger: nullLogger,
           clusterId: ids[n] ?? '',
           isOwner: () => true,
-          broker: here.broker,
+          broker: here.running,
           records: new MemoryRecords(here),
           dial: async () => (ring[(n + step) % 3] as TestBroker).openStream(),
         },

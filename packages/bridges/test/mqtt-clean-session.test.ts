@@ -3,8 +3,8 @@ import { expect, it } from '@jest/globals';
 import type { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { TwoBrokers } from './two-brokers.js';
 
-const statesAt = ({ broker }: TestBroker) =>
-  [1, 2, 3, 4, 5].map((n) => `${broker.admin.topic(`s/${n}`).retained?.payload ?? 'none'}`);
+const statesAt = ({ running }: TestBroker) =>
+  [1, 2, 3, 4, 5].map((n) => `${running.admin.topic(`s/${n}`).retained?.payload ?? 'none'}`);
 
 it.each([
   [4, 0],

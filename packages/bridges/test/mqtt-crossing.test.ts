@@ -114,7 +114,7 @@ it('queued messages arrive once and in order while winners are in flight', async
   await reader.subscribe('s/log', { qos: 0 });
   await Promise.all([set(two.edge, 'here'), set(two.cloud, 'there')]);
   await pass(two, 3 * DELAY_MS);
-  const hasReturned = () => String(two.cloud.broker.admin.topic('s/0').retained?.payload) === 'there';
+  const hasReturned = () => String(two.cloud.running.admin.topic('s/0').retained?.payload) === 'there';
   for (let left = 100; left > 0 && !hasReturned(); left--) await two.advance(DELAY_MS);
   const { sent } = two.bridge.stats;
   const payloads = Array.from({ length: 30 }, (_, n) => `${n}`);
@@ -147,7 +147,7 @@ it('two sites that cross at one broker, in step, end equal and then stay quiet',
       logger: nullLogger,
       clusterId: 'other',
       isOwner: () => true,
-      broker: other.broker,
+      broker: other.running,
       records: new MemoryRecords(other),
       dial: two.dial,
     },
@@ -158,8 +158,8 @@ it('two sites that cross at one broker, in step, end equal and then stay quiet',
   await pass(two, 30_000);
   const { sent } = two.bridge.stats;
   await pass(two, 10_000);
-  const valuesOf = ({ broker }: TestBroker) =>
-    TOPICS.map((topic) => String(broker.admin.topic(topic).retained?.payload));
+  const valuesOf = ({ running }: TestBroker) =>
+    TOPICS.map((topic) => String(running.admin.topic(topic).retained?.payload));
   const expected = valuesOf(two.cloud);
   expect([valuesOf(two.edge), valuesOf(other), two.bridge.stats.sent]).toEqual([expected, expected, sent]);
   await Promise.all(bridges.map((bridge) => bridge.close()));

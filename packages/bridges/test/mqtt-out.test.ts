@@ -217,7 +217,7 @@ describe('an outbound message', () => {
 
   it('stays queued if the URL points to this server', async () => {
     await using two = await TwoBrokers.start();
-    await two.startBridge({ out: ['x'], path: false }, { clusterId: await two.cloud.broker.clusterId() });
+    await two.startBridge({ out: ['x'], path: false }, { clusterId: await two.cloud.running.clusterId() });
     expect(two.bridge.state).toMatchObject({
       kind: 'held',
       why: expect.stringMatching(/^mqtt:.* is this server itself/),
@@ -263,7 +263,7 @@ describe('an outbound message', () => {
     for (const payload of all) await two.edge.broker.publish({ topicName: 'sensors/a', payload, qos: 1, retain: true });
     for (let minute = 0; minute < 25; minute++) await two.advance(60_000);
     expect([new Set(texts(reader)), two.bridge.stats.refused]).toEqual([new Set(all), 0]);
-    expect(String(two.cloud.broker.admin.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
+    expect(String(two.cloud.running.admin.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
   });
 
   it('is stored as a dead letter although the prefix takes its topic beyond the limit of levels', async () => {

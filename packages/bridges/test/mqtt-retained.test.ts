@@ -6,8 +6,8 @@ import { TwoBrokers, texts } from './two-brokers.js';
 const BOTH = { out: ['s/#'], in: ['s/#'] };
 const retain = ({ broker }: TestBroker, topicName: string, payload: string, qos: 0 | 1 = 0) =>
   broker.publish({ topicName, payload, qos, retain: true });
-const statesAt = ({ broker }: TestBroker) =>
-  ['s/here', 's/there', 's/gone'].map((topic) => String(broker.admin.topic(topic).retained?.payload ?? 'none'));
+const statesAt = ({ running }: TestBroker) =>
+  ['s/here', 's/there', 's/gone'].map((topic) => String(running.admin.topic(topic).retained?.payload ?? 'none'));
 
 it.each(['stays up', 'restarts'])('retained state converges after an outage, while this broker %s', async (how) => {
   await using two = await TwoBrokers.start();
@@ -235,5 +235,5 @@ it('MQTT 3.1.1 follows a remote value that changed and changed back during an ou
   for (const topic of watched) await retain(two.cloud, topic, 'ON'); // not queued, so only the fetch brings it
   two.isLineUp = true;
   for (let round = 0; round < 4; round++) await two.advance(5_000);
-  expect(watched.filter((topic) => String(two.edge.broker.admin.topic(topic).retained?.payload) !== 'ON')).toEqual([]);
+  expect(watched.filter((topic) => String(two.edge.running.admin.topic(topic).retained?.payload) !== 'ON')).toEqual([]);
 });

@@ -176,7 +176,7 @@ it('QoS 0 that a full link drops is counted, and its retained value follows', as
   expect(bridge.shortfall?.droppedQos0Messages).toBe(2);
   line.uncork();
   for (let second = 0; second < 5; second++) await two.advance(1000);
-  expect(two.cloud.broker.admin.topic('up/state').retained).toBeDefined();
+  expect(two.cloud.running.admin.topic('up/state').retained).toBeDefined();
 });
 
 /** Starts a bridge whose socket is full while it sends a large message, which takes 30 s. Publishes the messages. */

@@ -57,8 +57,8 @@ it('notify_topic has the state on both brokers, and routes that match it forward
   expect(readers.map(texts)).toEqual([['0'], ['0']]);
   await two.advance(20_000);
   expect(readers.map(texts)).toEqual([['1'], ['1', '1']]);
-  for (const { broker } of [two.edge, two.cloud])
-    expect(String(broker.admin.topic('barn/link').retained?.payload)).toBe('1');
+  for (const { running } of [two.edge, two.cloud])
+    expect(String(running.admin.topic('barn/link').retained?.payload)).toBe('1');
 });
 
 it('notify_local_only keeps the state and the will from the remote broker', async () => {

@@ -77,7 +77,7 @@ describe.each([...Object.keys(SINKS), 'MQTT'])('%s:', (kind) => {
     const { refused } = bridge.stats;
     expect(refused).toBeLessThanOrEqual(20);
     expect(bridge.state).toMatchObject({ kind: 'held', why: expect.stringMatching(/rejects every message/) });
-    expect((await two.edge.broker.admin.client('$bridge/cloud'))?.oldestMs).toBe(publishedMs);
+    expect((await two.edge.running.admin.client('$bridge/cloud'))?.oldestMs).toBe(publishedMs);
     target.isBroken = false;
     await run.pass(15);
     expect([bridge.stats.refused, target.accepted.length]).toEqual([refused, 120 - refused]);

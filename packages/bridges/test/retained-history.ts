@@ -26,7 +26,8 @@ interface Write {
   readonly value: string;
 }
 
-const valueAt = ({ broker }: TestBroker, topic: string) => String(broker.admin.topic(topic).retained?.payload ?? NONE);
+const valueAt = ({ running }: TestBroker, topic: string) =>
+  String(running.admin.topic(topic).retained?.payload ?? NONE);
 
 class Writers {
   readonly last = new Map<string, Write>();

@@ -5,7 +5,7 @@ import { TwoBrokers, taken } from './two-brokers.js';
 const BOTH = { out: ['s/#'], in: ['s/#'] };
 const retain = ({ broker }: TestBroker, payload: string, qos: 0 | 1, more: { messageExpiryInterval?: number } = {}) =>
   broker.publish({ topicName: 's/a', payload, qos, retain: true, ...more });
-const valueAt = ({ broker }: TestBroker) => String(broker.admin.topic('s/a').retained?.payload ?? 'none');
+const valueAt = ({ running }: TestBroker) => String(running.admin.topic('s/a').retained?.payload ?? 'none');
 
 /** Returns brokers whose link has failed after the bridge brought a value. */
 async function afterValueArrived(more: { messageExpiryInterval?: number } = {}): Promise<TwoBrokers> {
@@ -67,7 +67,7 @@ it.each(['stays up', 'crashes'])(
 
 it.each([
   ['a client', (two: TwoBrokers) => retain(two.edge, '', 0)],
-  ['an operator', (two: TwoBrokers) => two.edge.broker.admin.retained.remove('s/a', 1)],
+  ['an operator', (two: TwoBrokers) => two.edge.running.admin.retained.remove('s/a', 1)],
   [
     'another bridge',
     async (two: TwoBrokers) => {
@@ -91,7 +91,7 @@ it.each([
 describe.each([[['']], [['', '']], [['remote', '']]])('after the remote broker has queued %j', (payloads) => {
   it.each([
     ['a client', (two: TwoBrokers) => retain(two.edge, '', 0)],
-    ['an operator', (two: TwoBrokers) => two.edge.broker.admin.retained.remove('s/a', 1)],
+    ['an operator', (two: TwoBrokers) => two.edge.running.admin.retained.remove('s/a', 1)],
   ])('a queued value that %s has removed is retained by neither broker', async (_, remove) => {
     await using two = await afterValueArrived();
     for (const payload of payloads) await retain(two.cloud, payload, 1);
@@ -130,7 +130,7 @@ it('a remote broker that has lost its state gets its values back, but not its de
   two.cut();
   await two.advance(1_000);
   await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
-  await two.cloud.broker.admin.retained.remove('s/kept', 1);
+  await two.cloud.running.admin.retained.remove('s/kept', 1);
   const reader = await two.cloud.connect({ keepAlive: 0 });
   await reader.subscribe('s/#');
   await reconnect(two);

@@ -67,7 +67,7 @@ describe('messages for a sink', () => {
     expect(two.bridge.stats).toMatchObject({ sent: 8, refused: 0 });
     await two.bridge.close();
     expect(sink.closed).toBe(2);
-    expect((await two.edge.broker.admin.client('$bridge/cloud'))?.waiting).toBe(0);
+    expect((await two.edge.running.admin.client('$bridge/cloud'))?.waiting).toBe(0);
   });
 
   it('have unique ids, even if they are identical, and keep them after a kill', async () => {
@@ -301,7 +301,7 @@ describe('messages for a sink', () => {
     });
     const { two, publish } = await start(sink, { streams: ['alarms alarms/#'] });
     await using _ = two;
-    const oldest = async () => (await two.edge.broker.admin.client('$bridge/cloud'))?.oldestMs;
+    const oldest = async () => (await two.edge.running.admin.client('$bridge/cloud'))?.oldestMs;
     const begunMs = two.clock.wallTime();
     expect(await oldest()).toBeUndefined();
     await publish('0', '1');

@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
-import { type Broker, createBroker } from '@robustmq/mqtt-broker';
+import { type RunningBroker, startBroker } from '@robustmq/mqtt-broker/internal';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger as logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
@@ -10,9 +10,9 @@ import { RejoiningBroker } from './rejoining-broker.js';
 let clock: ManualClock;
 let closed: AbortController;
 let stopped: AbortController;
-let instance: Broker;
+let instance: RunningBroker;
 let broker: RejoiningBroker;
-let open: () => Promise<Broker>;
+let open: () => Promise<RunningBroker>;
 
 async function join(): Promise<void> {
   [instance, stopped] = [await open(), new AbortController()];
@@ -32,7 +32,7 @@ beforeEach(async () => {
   closed = new AbortController();
   const [storage, meta] = [new MemoryShardStorage({ clock }), createMemoryMeta({ clock })];
   broker = new RejoiningBroker({ engine: { streams: ['all t'] } }, { clock, logger, closed: closed.signal });
-  open = () => createBroker({ ...broker.options, storage, meta, logger });
+  open = () => startBroker(broker.options, { storage, meta, logger });
   await join();
 });
 

@@ -3,12 +3,12 @@
 import type {
   ApplicationMessage,
   AttachOptions,
-  Broker,
   BrokerOptions,
   ConsumeOptions,
   StreamMessage,
   WebServer,
 } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { checkedMessage, WIRE_LIMITS, WorkerSet } from '@robustmq/mqtt-broker/internal';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -23,10 +23,10 @@ const REJOIN_TIMEOUT_MS = 30_000;
 const WAITING_MAX = 10_000;
 
 /** Adds something to an instance, and returns a function that removes it. */
-type Binding = (broker: Broker) => () => void;
+type Binding = (broker: RunningBroker) => () => void;
 
 interface Instance {
-  readonly broker: Broker;
+  readonly broker: RunningBroker;
   readonly stopped: AbortSignal;
   /** Rejects the calls in flight. */
   readonly pending: Set<(error: ClusterError) => void>;
@@ -42,7 +42,7 @@ export class RejoiningBroker {
   /** Called in order when an instance serves or the broker closes. */
   readonly #waiting = new Set<() => void>();
   #options: BrokerOptions;
-  #latest: Broker | undefined;
+  #latest: RunningBroker | undefined;
   #serving: Instance | undefined;
 
   constructor(
@@ -63,7 +63,7 @@ export class RejoiningBroker {
   }
 
   /** The instance that served last. It is closed during a rejoin. */
-  get latest(): Broker {
+  get latest(): RunningBroker {
     assert(this.#latest !== undefined, 'an instance has served before the application gets its broker');
     return this.#latest;
   }
@@ -73,7 +73,7 @@ export class RejoiningBroker {
   }
 
   /** Binds a new instance before it accepts clients, so that subscribers see their first messages. */
-  prepare(broker: Broker): void {
+  prepare(broker: RunningBroker): void {
     for (const [bind, unbind] of this.#bindings) {
       unbind?.();
       this.#bindings.set(bind, undefined);
@@ -81,7 +81,7 @@ export class RejoiningBroker {
     this.#bindMissing(broker);
   }
 
-  onServing(broker: Broker, stopped: AbortSignal): void {
+  onServing(broker: RunningBroker, stopped: AbortSignal): void {
     const instance: Instance = { broker, stopped, pending: new Set() };
     this.#latest = broker;
     this.#serving = instance;
@@ -118,7 +118,7 @@ export class RejoiningBroker {
     await this.call((broker) => broker.publish(copy));
   }
 
-  subscribe(...args: Parameters<Broker['subscribe']>): () => void {
+  subscribe(...args: Parameters<RunningBroker['subscribe']>): () => void {
     check.string('topicFilter', args[0]);
     check.function('listener', args[1]);
     return this.#bind((broker) => broker.subscribe(...args));
@@ -129,7 +129,7 @@ export class RejoiningBroker {
     return this.#bind((broker) => broker.attachWebSocket(server, options));
   }
 
-  async reconfigure(changes: Parameters<Broker['reconfigure']>[0]): Promise<void> {
+  async reconfigure(changes: Parameters<RunningBroker['reconfigure']>[0]): Promise<void> {
     await this.call((broker) => broker.reconfigure(changes));
     if (changes.quotas !== undefined) this.#options = { ...this.#options, quotas: structuredClone(changes.quotas) };
     if (!('rules' in changes)) return;
@@ -175,7 +175,7 @@ export class RejoiningBroker {
   }
 
   /** Runs `work` on the serving instance. During a rejoin, calls wait and keep their order. */
-  call<Result>(work: (broker: Broker) => Promise<Result>): Promise<Result> {
+  call<Result>(work: (broker: RunningBroker) => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const run = (): void => {
         if (this.#serving === undefined || this.#closed.aborted) {
@@ -223,7 +223,7 @@ export class RejoiningBroker {
     };
   }
 
-  #bindMissing(broker: Broker): void {
+  #bindMissing(broker: RunningBroker): void {
     for (const [bind, unbind] of this.#bindings) {
       try {
         if (unbind === undefined) this.#bindings.set(bind, bind(broker));

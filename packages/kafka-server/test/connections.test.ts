@@ -207,7 +207,7 @@ describe('authorization', () => {
 
   it('applies the share rules to a group, whose name is one topic level', async () => {
     await using server = await startMemoryServer({ auth: { acl: { shareRules: ['allow subscribe lake/#'] } } });
-    const { broker } = server.mqtt;
+    const { running: broker } = server.mqtt;
     const reader = broker.readers.open({ ...REMOTE, scope: 'loopback' });
     await reader.logIn({ clientId: '' });
     const [stream] = broker.readers.streams.streams();

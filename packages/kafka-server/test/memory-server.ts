@@ -220,7 +220,7 @@ export async function startMemoryServer({
     engine: { streams: ['sensors keep=1d sensors/#', 'secret secret/#'] },
     ...options,
   });
-  const { broker, clock } = mqtt;
+  const { running: broker, clock } = mqtt;
   const meta = createMemoryMeta({ clock });
   let accept = (_: ClientTransport) => {};
   const values = new Map<string, () => number | readonly MetricSample[]>();

@@ -14,8 +14,8 @@ import { encodeRequest } from '@robustmq/kafka-wire';
 import { Metadata } from '@robustmq/kafka-wire/apis';
 import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
-import { AccessStore, type Broker, startBroker } from '@robustmq/mqtt-broker';
-import { DeletionStore } from '@robustmq/mqtt-broker/internal';
+import { AccessStore } from '@robustmq/mqtt-broker';
+import { DeletionStore, type RunningBroker, startBroker } from '@robustmq/mqtt-broker/internal';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
@@ -47,7 +47,7 @@ const EXPECTED = [0, 1, 3].flatMap((partition) =>
 /** The sort is stable, so it keeps the order within a partition. */
 const byPartition = (records: readonly string[]) => records.toSorted((a, b) => Number(a[0]) - Number(b[0]));
 
-let broker: Broker;
+let broker: RunningBroker;
 let node: KafkaNode;
 let authority: Authority;
 let files: Record<'ca' | 'cert' | 'key', string>;

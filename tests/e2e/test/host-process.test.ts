@@ -50,7 +50,8 @@ describe('in node:cluster', () => {
     const lines = await runWorkers(
       2,
       `
-      import { BrokerPort, createBroker } from ${built('mqtt-broker')};
+      import { createBroker } from ${built('mqtt-broker')};
+      import { BrokerPort } from ${built('mqtt-broker', 'internal')};
       import { startMeta } from ${built('meta-raft')};
       import { startRpcServer } from ${built('node-runtime')};
       const attempt = (name, opening) => opening.catch(({ code }) => console.log(name, code));

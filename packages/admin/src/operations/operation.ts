@@ -2,7 +2,7 @@
 // output. run-operation.ts is its only caller.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Config } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';

@@ -1,6 +1,6 @@
 // Every broker has all retained messages, so these operations query no other node.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
 import { PAGE, topicFilter, topicName, toTimestamp } from '../api-schemas/common-fields.js';
 import { DeletedMessages, RetainedMessage, RetainedMessageList } from '../api-schemas/index.js';

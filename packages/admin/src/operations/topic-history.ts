@@ -1,6 +1,7 @@
 // The numeric values of a topic, read from its stream or from the nodes' in-memory history.
 
-import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import { MqttError } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
 import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import { TopicHistory } from '../api-schemas/index.js';

@@ -1,6 +1,7 @@
 // Reads and changes the failed jobs of a queue on this node's broker.
 
-import type { DeadLetter, RunningBroker } from '@robustmq/mqtt-broker';
+import type { DeadLetter } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { toTimestamp } from '../api-schemas/common-fields.js';
 import type { DeadLetterSummary } from '../api-schemas/index.js';

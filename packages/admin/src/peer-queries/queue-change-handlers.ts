@@ -1,6 +1,7 @@
 // Checks and applies the change of a declared queue on this node's broker.
 
-import type { QueueAdmin, QueueDeclaration, QueueOptions, RunningBroker } from '@robustmq/mqtt-broker';
+import type { QueueDeclaration, QueueOptions } from '@robustmq/mqtt-broker';
+import type { QueueManager, RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -56,7 +57,7 @@ export async function changeQueue(
 }
 
 /** Returns undefined for a deletion. */
-function changed({ group, fields, withDefaults = false }: Change, queues: QueueAdmin): QueueDeclaration | undefined {
+function changed({ group, fields, withDefaults = false }: Change, queues: QueueManager): QueueDeclaration | undefined {
   if (fields === undefined) return undefined;
   const { topicFilter: filter, maxDeliveries: deliveriesMax, maxInflight: inflightMax, ...others } = fields;
   const options = { ...others, filter, deliveriesMax, inflightMax } as QueueOptions; // the broker checks the strategy

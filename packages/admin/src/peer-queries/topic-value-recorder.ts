@@ -1,6 +1,6 @@
 // Records the numeric values of recently viewed topics, so that a chart has a day of history even without a stream.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
 import { LRUCache } from 'lru-cache';

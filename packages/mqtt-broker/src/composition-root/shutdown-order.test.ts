@@ -15,7 +15,7 @@ const isRetainedLoad = (shard: string, { maxRecords = 0 }: Partial<ReadOptions<n
 
 it('A closed broker leaves no repeating or long timer [alone: it counts the timers of the clock]', async () => {
   const broker = await TestBroker.start({ sysIntervalMs: 1000, engine: { watch: ['sensors/#'] } });
-  const { admin } = broker.broker;
+  const { admin } = broker.running;
   admin.traces.begin({ id: 't', of: 'topic', value: '#', payloads: false, forMs: DAY_SECONDS * 1000 });
   const payload = Buffer.from('1');
   const will = {

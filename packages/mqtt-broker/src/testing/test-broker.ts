@@ -16,6 +16,7 @@ import { startBroker } from '../composition-root/start-broker.js';
 import type { BrokerHooks } from '../connection/broker-hooks.js';
 import type { PeerAddress } from '../network/transport/transport.js';
 import type { ProtocolVersion } from '../protocol/packets.js';
+import type { RunningBroker } from '../running-broker.js';
 import { KillableMeta, KillableStorage } from './crash-simulating-stores.js';
 import { MemoryLinkDuplex } from './memory-link-duplex.js';
 import { type MemoryLink, memoryLink } from './memory-transport.js';
@@ -45,7 +46,7 @@ type KeptOptions = TestBrokerOptions & { readonly meta: MetaClient };
 
 /** Internal. This package's tests replace `start` to run a second time in a cluster. */
 export const starter: {
-  start(options: BrokerOptions, deps: StartBrokerDeps & { readonly clock: ManualClock }): Promise<Broker>;
+  start(options: BrokerOptions, deps: StartBrokerDeps & { readonly clock: ManualClock }): Promise<RunningBroker>;
 } = { start: startBroker };
 
 const QUIET_TURNS = 8;
@@ -83,7 +84,7 @@ export class TestBroker implements AsyncDisposable {
     this.#running = parts.running;
   }
 
-  /** Starts the broker. Errors: those of startBroker(). */
+  /** Starts the broker. Errors: those of createBroker(). */
   static async start(options: TestBrokerOptions = {}): Promise<TestBroker> {
     checkTestOptions(options);
     const clock = options.clock ?? new ManualClock();
@@ -99,6 +100,11 @@ export class TestBroker implements AsyncDisposable {
 
   /** The running broker, which restart() and kill() replace. */
   get broker(): Broker {
+    return this.#running.broker;
+  }
+
+  /** @internal `broker`, with the members that the server uses. */
+  get running(): RunningBroker {
     return this.#running.broker;
   }
 
@@ -141,7 +147,7 @@ export class TestBroker implements AsyncDisposable {
     for (let quiet = 0, turns = 0; quiet < QUIET_TURNS; turns++) {
       if (turns > TURNS_MAX) throw new RangeError(`the broker was still busy after ${TURNS_MAX} turns`);
       await new Promise<void>((resolve) => this.clock.setImmediate(resolve));
-      quiet = this.#inFlight === 0 && this.broker.deferredConnectionCount === 0 ? quiet + 1 : 0;
+      quiet = this.#inFlight === 0 && this.running.deferredConnectionCount === 0 ? quiet + 1 : 0;
     }
   }
 
@@ -205,7 +211,7 @@ export class TestBroker implements AsyncDisposable {
 
 /** A broker with its storage and metadata wrappers. */
 interface Running {
-  readonly broker: Broker;
+  readonly broker: RunningBroker;
   readonly storages: readonly KillableStorage[];
   readonly meta: KillableMeta;
 }

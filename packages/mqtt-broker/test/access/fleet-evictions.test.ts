@@ -110,7 +110,7 @@ it.each([
     await broker.idle();
     expect(wills().sort()).toEqual(fleet.map((_, device) => statusOf(device)).sort());
     expect((await returned).isOpen).toBe(true);
-    expect(broker.broker.admin.events({ kind: 'taken over', limit: 1 })).toEqual([]);
+    expect(broker.running.admin.events({ kind: 'taken over', limit: 1 })).toEqual([]);
     expect(await nextPayload(worker)).toBe('in flight');
     await worker.subscribe(statusOf(replaced));
     expect(await nextPayload(worker)).toBe('newer');

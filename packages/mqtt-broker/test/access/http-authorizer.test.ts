@@ -160,11 +160,11 @@ describe('An HTTP authorizer', () => {
     status = later;
     const second = await broker.connect(durable);
     await broker.idle();
-    expect([second.pending.length, broker.broker.accessProblems.length]).toEqual([queued, queued]);
+    expect([second.pending.length, broker.running.accessProblems.length]).toEqual([queued, queued]);
     await broker.broker.recheckPermissions(); // also awaits the second attempt, which follows CONNACK
     status = 403;
     await broker.broker.recheckPermissions();
-    expect([broker.broker.stats.subscriptions, broker.broker.accessProblems]).toEqual([0, []]);
+    expect([broker.broker.stats.subscriptions, broker.running.accessProblems]).toEqual([0, []]);
   });
 
   it('that fails keeps a subscription suspended, and is asked again', async () => {

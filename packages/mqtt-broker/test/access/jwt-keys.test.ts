@@ -139,7 +139,7 @@ it.each(['file', 'URL'])(
     const password = await sign(first.privateKey);
     const revoked = await broker.connect({ username: 'ann', password });
     const other = await broker.connect({ username: 'ann', password: await sign(second.privateKey) });
-    const reader = broker.broker.readers.open(peer);
+    const reader = broker.running.readers.open(peer);
     await reader.logIn({ clientId: 'reader', username: 'ann', password: Buffer.from(password) });
     keys = keySet(second.jwk);
     await writeFile(keyFile, keys);

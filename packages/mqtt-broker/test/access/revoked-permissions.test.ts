@@ -46,7 +46,7 @@ describe('A message that a client may no longer read', () => {
     await at.broker.idle();
     expect(seenBy(reader)).toEqual(['open/1']);
     expect(at.broker.broker.stats.queuedBytes).toBe(0);
-    const events = at.broker.broker.admin.events({ kind: 'refused', limit: 10 });
+    const events = at.broker.running.admin.events({ kind: 'refused', limit: 10 });
     expect(events).toMatchObject([
       { action: 'subscribe', topic: 'secret/#', reason: expect.stringContaining('gets no messages') },
     ]);

@@ -50,19 +50,19 @@ describe('A busy HTTP authorizer', () => {
     await using broker = await start(2);
     const clients = [];
     for (let second = 0; second < 15; second++) {
-      if (second === 8) expect(broker.broker.accessProblems).toEqual([]);
+      if (second === 8) expect(broker.running.accessProblems).toEqual([]);
       const arrived = await broker.connectAll(6);
       for (const client of arrived) client.publish({ topicName: 't', qos: 1 });
       clients.push(...arrived);
       await broker.wait(1);
     }
-    expect(broker.broker.accessProblems).toEqual([expect.stringContaining('mqtt.acl.http.url is busy')]);
+    expect(broker.running.accessProblems).toEqual([expect.stringContaining('mqtt.acl.http.url is busy')]);
     await broker.wait(11);
     const acknowledged = clients.filter(({ pending }) => pending[0]?.type === 'puback').length;
     expect(acknowledged).toBeGreaterThanOrEqual(2 * 19);
     expect(broker.service.asked).toHaveLength(acknowledged);
     expect(clients.filter(({ isOpen }) => isOpen)).toHaveLength(acknowledged);
-    expect(broker.broker.accessProblems).toEqual([]);
+    expect(broker.running.accessProblems).toEqual([]);
   });
 
   it.each([
@@ -271,7 +271,7 @@ describe('A busy HTTP authorizer', () => {
     broker.service.hangs = true;
     await broker.wait(7);
     expect([(await suback).reasonCodes, client.isOpen]).toEqual([[0x80], true]);
-    expect(broker.broker.accessProblems).toEqual([expect.stringContaining('is failing')]);
+    expect(broker.running.accessProblems).toEqual([expect.stringContaining('is failing')]);
   });
 });
 

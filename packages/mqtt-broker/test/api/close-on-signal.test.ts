@@ -6,7 +6,7 @@ it.each(['before', 'after'] as const)('A signal that aborts %s closeOn() closes 
   const client = await broker.connect();
   const controller = new AbortController();
   if (when === 'before') controller.abort();
-  broker.broker.closeOn(controller.signal);
+  broker.running.closeOn(controller.signal);
   if (when === 'after') controller.abort();
   await broker.idle();
   expect(client.isOpen).toBe(false);

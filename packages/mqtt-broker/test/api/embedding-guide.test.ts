@@ -39,7 +39,7 @@ it('accepts a token as the password', async () => {
     hooks: tokenLogin(async (token) => (token === 'abc' ? 'ann' : undefined)),
   });
   await broker.connect({ clientId: 'c', username: 'root', password: 'abc' });
-  expect(await broker.broker.admin.client('c')).toMatchObject({ username: 'ann' });
+  expect(await broker.running.admin.client('c')).toMatchObject({ username: 'ann' });
   expect((await broker.open().connect({ username: 'ann', password: 'xyz' })).reasonCode).toBe(0x87);
 });
 

@@ -6,14 +6,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { Aedes } from '../../src/aedes.js';
 import { checkReplacedOptions, withAnonymousDefault } from '../../src/api/aedes/protective-options.js';
-import {
-  AccessStore,
-  type ApplicationMessage,
-  type Broker,
-  BrokerPort,
-  createBroker,
-  startBroker,
-} from '../../src/index.js';
+import { AccessStore, type ApplicationMessage, type Broker, createBroker } from '../../src/index.js';
 import { TestBroker } from '../../src/testing/test-broker.js';
 
 const stores = () => ({ storage: new MemoryShardStorage(), meta: createMemoryMeta({ clock: new ManualClock() }) });
@@ -25,7 +18,6 @@ it.each<[string, (broker: Broker) => unknown]>([
   ['consume()', (broker) => broker.consume('#', extra).next()],
   ['work()', (broker) => broker.work('q', '#', () => {}, extra)],
   ['drain()', (broker) => broker.drain(extra)],
-  ['rebalance()', (broker) => broker.rebalance(1, extra)],
   ['reconfigure()', (broker) => broker.reconfigure({ quotas: {}, ...extra })],
   ['limits', (broker) => broker.reconfigure({ rules: [], limits: extra })],
   ['checkAccess()', (broker) => broker.checkAccess({ clientId: 'a', action: 'publish', topic: 't', ...extra })],
@@ -39,9 +31,7 @@ it.each<[string, (broker: Broker) => unknown]>([
   ['declare()', (broker) => broker.admin.shareGroups.declare({ group: 'q', filter: '#' }, extra)],
   ['setUser()', () => new AccessStore(stores().meta).setUser('ann', 'secret', extra)],
   ['removeUser()', () => new AccessStore(stores().meta).removeUser('ann', extra)],
-  ['BrokerPort.open()', () => BrokerPort.open({ port: 0, ...extra })],
   ['TestBroker.start()', () => TestBroker.start(extra)],
-  ['startBroker()', () => startBroker(extra, stores())],
   ['hooks.aedes', () => createBroker({ hooks: { aedes: extra } })],
 ])('%s refuses an unknown option', async (call, make) => {
   await using test = await TestBroker.start();
@@ -55,14 +45,16 @@ class Engine {
 it.each<[string, () => Promise<unknown>]>([
   ['shareGroups: use queues', () => createBroker({ engine: Object({ shareGroups: [] }) })],
   ['shareGroups: use queues', () => createBroker({ engine: Object(new Engine()) })],
-  ['atOnceMax: use concurrencyMax', () => startBroker(Object({ auth: { acl: { http: { atOnceMax: 1 } } } }), stores())],
-  ['soleUntilMs: use leaseExpiresAtMs', () => startBroker({}, Object({ ...stores(), soleUntilMs: () => 0 }))],
+  ['atOnceMax: use concurrencyMax', () => createBroker(Object({ auth: { acl: { http: { atOnceMax: 1 } } } }))],
+  ['leaseExpiresAtMs: for several brokers', () => createBroker(Object({ ...stores(), leaseExpiresAtMs: () => 0 }))],
+  ['cluster: for several brokers', () => createBroker(Object({ ...stores(), cluster: { nodeId: 1 } }))],
+  ['timestampSource: remove it', () => Aedes.createBroker(Object({ timestampSource: 'this machine' }))],
+  ['aedesInstance', () => createBroker(Object({ aedesInstance: { attach() {} } }))],
   [
     'knowsNobody: use hasNoUsers',
     () => createBroker(Object({ hooks: { authenticators: [{ authenticate() {}, knowsNobody: true }] } })),
   ],
-  ['hooks', () => startBroker(Object({ hooks: {} }), stores())],
-])('refuses the removed or misplaced option %s', async (text, start) => {
+])('refuses the removed option %s', async (text, start) => {
   await expect(start()).rejects.toThrow(`has no option ${text}`);
 });
 

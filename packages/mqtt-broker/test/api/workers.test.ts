@@ -34,7 +34,7 @@ async function work(handler: WorkHandler, options?: WorkOptions) {
   if (kind === 'embedded') return await test.broker.work('billing', 'orders/#', handler, options);
   const { concurrency = 1, closeTimeoutMs, ...rest } = options ?? {};
   const queue = Object({ group: 'billing', filter: 'orders/#', ...rest });
-  await test.broker.workerHost.declare({ queue, resets: [], concurrency });
+  await test.running.workerHost.declare({ queue, resets: [], concurrency });
   const client = await connectTo(() => test, { logger: { warn } });
   clients.push(client);
   const worker = await client.work('billing', 'orders/#', handler, { concurrency, closeTimeoutMs });
@@ -262,7 +262,7 @@ describe.each(['embedded', 'remote'] as const)('a worker that is %s', (chosen) =
     await work(() => Promise.reject(err), { deliveriesMax: 2 });
     await publish('x');
     const reason = 'the handler failed: MailError: not sent; caused by RangeError: no such port';
-    expect((await test.broker.queues.retrying('billing', { limit: 1 })).items).toMatchObject([{ attempt: 2, reason }]);
+    expect((await test.running.queues.retrying('billing', { limit: 1 })).items).toMatchObject([{ attempt: 2, reason }]);
     await test.advance('5s');
     expect(await deadLetters()).toMatchObject([{ reason }]);
     expect(warn).toHaveBeenCalledWith('a handler failed', expect.objectContaining({ err }));

@@ -16,15 +16,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import fc from 'fast-check';
 import { connectAsync } from 'mqtt';
 import { BanStore } from '../../src/access/index.js';
-import {
-  AccessStore,
-  type Broker,
-  BrokerPort,
-  createBroker,
-  hashPassword,
-  MqttError,
-  startBroker,
-} from '../../src/index.js';
+import { AccessStore, type Broker, createBroker, hashPassword, MqttError } from '../../src/index.js';
 import { memoryLink } from '../../src/testing/index.js';
 
 /** A function with valid arguments, by name. `lenient` lists the names that convert or ignore other types. */
@@ -110,16 +102,12 @@ function callsOf(broker: Broker): Call[] {
     method({ consume }, 'consume', { topicFilter: 'log/#', options: reading }),
     method({ consume }, 'consume', { topicFilter: 'log/#', options: { from: { position: 0 } } }),
     method(broker, 'checkAccess', { request: { ...client, action: 'publish', topic: 't' } }),
-    method(broker, 'compareRules', { ruleSet: { name: 'n', rules }, limit: 5 }),
-    method(broker, 'findBan', { client }),
     method(broker, 'accept', { transport: memoryLink({ later: setImmediate }).transport }),
     method(broker, 'acceptStream', { stream: new PassThrough() }),
     method(broker, 'attachWebSocket', { server: createServer(), options: web }, ['origins']),
     method(broker, 'redirectClients', { choose: () => undefined }),
     method(broker, 'drain', { options: { ...pace, delayMs: 0 } }),
-    method(broker, 'rebalance', { count: 1, options: pace }),
     method(broker, 'reconfigure', { changes: { rules, limits: { messagesPerSecond: 0 } } }),
-    method(broker, 'closeOn', { signal }),
     method(broker.streams, 'set', { streams: [STREAM] }),
     method(broker.admin, 'disconnectClient', { clientId: 'c', what: 'connection' }),
     method(broker.admin, 'rewindClient', { clientId: 'c', options: { from: '2h', stream: 'log', dryRun: true } }, [
@@ -207,11 +195,6 @@ it('The functions that start a broker name a wrong option', async () => {
   ];
   const faults = await faultsOf([
     ...groups.map((options) => method({ create }, 'create', { options }, ['tenant', 'jwksUrl'])),
-    method({ startBroker }, 'startBroker', {
-      options: { limits: {}, listeners: [] },
-      deps: { storage, meta, clock: systemClock, logger: {} },
-    }),
-    method(BrokerPort, 'open', { options: { port: 0, host: '127.0.0.1', clock: systemClock } }),
   ]);
   expect(faults).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it } from '@jest/globals';
-import { BrokerPort } from '../../src/index.js';
+import { BrokerPort } from '../../src/internal.js';
 import { newAuthority } from '../support/test-certificates.js';
 
 const authority = await newAuthority('test authority');

@@ -11,7 +11,7 @@ const LEVEL = { open: [undefined], sort: 'name', limit: 100 } as const;
 describe('live topics', () => {
   it('are counted from the first query until a minute after the last, each message once', async () => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     const sensor = await server.connect({ clientId: 'sensor' });
     sensor.publish({ topicName: 'garden/before', payload: 'nobody looks' });
     await server.idle();
@@ -39,7 +39,7 @@ describe('live topics', () => {
 
   it('include retained messages immediately, and can be queried individually', async () => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     const valve = await server.connect({ clientId: 'valve' });
     valve.publish({ topicName: 'garden/valve', payload: 'open', retain: true });
     await server.idle();
@@ -52,7 +52,7 @@ describe('live topics', () => {
 
   it('can be searched by words and by a filter, and report changes since a given round', async () => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     await admin.topics(LEVEL);
     const sensor = await server.connect();
     for (const topicName of ['a/Temp/1', 'a/temp/2', 'b/level']) sensor.publish({ topicName, payload: 'x' });
@@ -70,7 +70,7 @@ describe('live topics', () => {
 
   it('report a rate, also for infrequent messages', async () => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     const sensor = await server.connect();
     for (let second = 0; second < 40; second++) {
       await admin.topics(LEVEL);
@@ -109,7 +109,7 @@ it('topics beyond the limit are counted in their branches, with their publishers
 describe('the receivers of a message', () => {
   it('are reported as in a real delivery, with the reason', async () => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     const connect = (clientId: string, sessionExpiryInterval = 0) =>
       server.connect({ clientId, properties: { sessionExpiryInterval } });
     const hub = await connect('hub');
@@ -137,7 +137,7 @@ describe('the receivers of a message', () => {
 describe('clients', () => {
   it('are listed with their state, in pages and in order', async () => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     for (let i = 0; i < 30; i++) await server.connect({ clientId: `device-${String(i).padStart(2, '0')}` });
     const logger = await server.connect({ clientId: 'logger', properties: { sessionExpiryInterval: 3600 } });
     await logger.subscribe('garden/#', { qos: 1 });
@@ -175,7 +175,7 @@ describe('clients', () => {
 
   it.each(['connected', 'away'] as const)('lose their session when an operator ends it: %s', async (state) => {
     await using server = await TestBroker.start();
-    const { admin } = server.broker;
+    const { admin } = server.running;
     const options = { clientId: 'c', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
     const client = await server.connect(options);
     await client.subscribe('a', { qos: 1 });
@@ -210,7 +210,7 @@ it('publisher latency is timed for stored messages, and only counted for the res
 describe('events', () => {
   it('report why a message was dropped, a client refused or a connection closed', async () => {
     await using server = await TestBroker.start({ auth: { acl: { rules: ['deny all secret/#', 'allow all #'] } } });
-    const { admin } = server.broker;
+    const { admin } = server.running;
     const narrow = await server.connect({ clientId: 'narrow', properties: { maximumPacketSize: 20 } });
     await narrow.subscribe('garden/#');
     const sensor = await server.connect({ clientId: 'sensor' });
@@ -246,7 +246,7 @@ describe('events', () => {
       for (let i = 0; i < 50; i++) sensor.publish({ topicName: 'news', payload: 'x'.repeat(3000) });
       await server.idle();
     }
-    const dropped = server.broker.admin.events({ kind: 'dropped', limit: 9 });
+    const dropped = server.running.admin.events({ kind: 'dropped', limit: 9 });
     expect(dropped).toMatchObject([{ client: 'reader-7', topic: 'news', reason: 'congested' }]);
   });
 
@@ -296,7 +296,7 @@ describe('a rate', () => {
   it('of a client that publishes once a minute is known between its messages', async () => {
     await using server = await TestBroker.start();
     const sensor = await server.connect({ clientId: 'sensor', keepAlive: 0 });
-    const publishes = async () => (await server.broker.admin.client('sensor'))?.publishes;
+    const publishes = async () => (await server.running.admin.client('sensor'))?.publishes;
     for (let minute = 0; minute < 3; minute++) {
       sensor.publish({ topicName: 'a', payload: 'x' });
       await server.advance('59s');

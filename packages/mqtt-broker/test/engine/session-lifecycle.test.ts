@@ -206,7 +206,7 @@ describe('A session', () => {
     );
     expect((await broker.connect({ clientId: 'y' })).isOpen).toBe(true);
     expect((await broker.connect(durable('x'))).connack.sessionPresent).toBe(true);
-    expect(broker.broker.limits.countOf('sessions')).toBe(2);
+    expect(broker.running.limits.countOf('sessions')).toBe(2);
     await broker.restart();
     expect((await broker.open().connect(durable('y'))).reasonCode).toBe(ReasonCode.quotaExceeded);
     await broker.connect({ clientId: 'x' }); // a clean start ends it

@@ -7,11 +7,11 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { BrokerOptions } from '../../src/api/options/options.js';
-import type { Broker } from '../../src/broker.js';
 import { startBroker } from '../../src/composition-root/start-broker.js';
 import { encodeConnect, PINGREQ } from '../../src/protocol/encode.js';
 import type { ConnectPacket } from '../../src/protocol/packets.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
+import type { RunningBroker } from '../../src/running-broker.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/index.js';
 
 const start = (options: Partial<TestBrokerOptions> = {}) => TestBroker.start({ meta: createMemoryMeta(), ...options });
@@ -224,7 +224,7 @@ describe('29 and 55: many connections', () => {
     for (const socket of sockets.splice(0)) socket.destroy();
   });
 
-  async function open(options: BrokerOptions): Promise<Broker> {
+  async function open(options: BrokerOptions): Promise<RunningBroker> {
     const storage = new MemoryShardStorage({ clock: systemClock });
     return await startBroker(options, { clock: systemClock, storage, meta: createMemoryMeta() });
   }

@@ -26,7 +26,7 @@ async function start(options: Partial<TestBrokerOptions> = {}) {
   const logger = { ...nullLogger, warn, child: () => logger };
   const broker = await TestBroker.start({ meta: createMemoryMeta(), logger: logger as never, ...options });
   const expectReached = (limit: LimitName, times: number) => {
-    expect(broker.broker.limits.countOf(limit)).toBe(times);
+    expect(broker.running.limits.countOf(limit)).toBe(times);
     expect(lines.filter((line) => line.limit === limit)[0]).toEqual({ limit, times: 1 });
   };
   return { broker, lines, expectReached, [Symbol.asyncDispose]: () => broker.close() };
@@ -143,7 +143,7 @@ describe('A limit on', () => {
       Array.from({ length: 25 }, (_, i) => String(i)),
     );
     await writer.receive('pingresp');
-    expect(at.broker.broker.limits.countOf('message_rate')).toBeGreaterThan(0);
+    expect(at.broker.running.limits.countOf('message_rate')).toBeGreaterThan(0);
     expect(at.lines[0]).toEqual({ limit: 'message_rate', times: 1 });
   });
 
@@ -156,7 +156,7 @@ describe('A limit on', () => {
     expect(answered).toBeLessThanOrEqual(1024);
     for (let i = 0; i < 8; i++) await at.broker.advance('1s');
     expect(client.pending).toHaveLength(2048);
-    expect(at.broker.broker.limits.countOf('byte_rate')).toBeGreaterThanOrEqual(3);
+    expect(at.broker.running.limits.countOf('byte_rate')).toBeGreaterThanOrEqual(3);
   });
 
   it.each(['slow', 'disconnect'] as const)('the byte rate lets a client disconnect: %s', async (rateExceeded) => {
@@ -164,7 +164,7 @@ describe('A limit on', () => {
     const client = await at.broker.connect();
     client.send(Buffer.concat([...Array(2000).fill(PINGREQ), Buffer.from([0xe0, 0])]));
     await client.closed;
-    expect(at.broker.broker.limits.countOf('byte_rate')).toBe(0);
+    expect(at.broker.running.limits.countOf('byte_rate')).toBe(0);
   });
 
   it.each(['messagesPerSecond', 'bytesPerSecond'] as const)(

@@ -107,7 +107,7 @@ describe('Subscriptions', () => {
     expect(await granted(await broker.connect(), ordinary('device', 20))).toBe(20);
     await careless.unsubscribe(deep);
     expect(await granted(await broker.connect(), ordinary('third', 1000))).toBe(1000);
-    expect(broker.broker.limits.countOf('node_subscriptions')).toBeGreaterThan(0);
+    expect(broker.running.limits.countOf('node_subscriptions')).toBeGreaterThan(0);
   });
 
   it('fit at 100,000 for each 512 MiB, if a backend has one without wildcards for each device', async () => {
@@ -150,7 +150,7 @@ describe('QoS 2 packets without PUBREL', () => {
     const meter = await connect(cleanStart);
     const accepted = await publishUnreleased(broker, meter, 4000);
     expect([accepted > 1280, accepted < 2400, meter.isOpen]).toEqual([true, true, false]);
-    expect(broker.broker.limits.countOf('unreleased')).toBe(1);
+    expect(broker.running.limits.countOf('unreleased')).toBe(1);
     expect(await publishUnreleased(broker, await connect(true), 1200)).toBe(1200);
   });
 

@@ -46,7 +46,7 @@ async function subscriber(test: TestBroker, filter = '#', fields: ConnectFields 
 const payloads = (client: TestClient) =>
   client.pending.flatMap((packet) => (packet.type === 'publish' ? String(packet.payload).trim() : []));
 const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
-const accounts = async (test: TestBroker) => (await test.broker.quotaAccounts({ limit: 1000 })).accounts;
+const accounts = async (test: TestBroker) => (await test.running.quotaAccounts({ limit: 1000 })).accounts;
 
 function flood(client: TestClient, count: number, name = '', fields: object = {}) {
   for (let i = 0; i < count; i++) client.publish({ topicName: 't', payload: `${name}${i}`, ...fields });
@@ -122,7 +122,7 @@ describe('A rate quota', () => {
       properties: { reasonString: expect.stringContaining('quotas.q.bytes_per_second') },
     });
     expect(payloads(reader)).toEqual(['first']);
-    expect(test.broker.limits.countOf('quota_byte_rate')).toBe(1);
+    expect(test.running.limits.countOf('quota_byte_rate')).toBe(1);
   });
 
   it('delays a large packet before it takes the memory that other clients need', async () => {
@@ -176,7 +176,7 @@ describe('A storage quota', () => {
     expect(payloads(reader)).toEqual(['a', 'b', 'c']);
     expect(test.broker.stats.retainedMessages).toBe(0);
     expect(Object.values(test.broker.stats.messagesDiscarded).filter(Boolean)).toEqual([]);
-    expect(test.broker.admin.events({ kind: 'limit', limit: 5 })).toMatchObject([
+    expect(test.running.admin.events({ kind: 'limit', limit: 5 })).toMatchObject([
       { client: 'w', quota: 'q', reason: 'quota_storage' },
     ]);
     expect(await accounts(test)).toMatchObject([
@@ -232,7 +232,7 @@ describe('A storage quota', () => {
     await test.advance('2s');
     expect(codes(writer)).toEqual([0, 0, 0, 0, 0, 0, 0x97]);
     expect(payloads(reader).join('')).toBe('abcdeghf');
-    expect(test.broker.limits.countOf('quota_storage')).toBe(2);
+    expect(test.running.limits.countOf('quota_storage')).toBe(2);
   });
 
   it('does not count what is stored only because the lease is uncertain [alone: it has its own lease]', async () => {
@@ -283,7 +283,7 @@ describe('A quota on connections and sessions', () => {
     const bob = await test.connect({ clientId: 'd', username: 'bob' });
     expect(await connack(test, { clientId: 'd', username: 'ann' })).toBe(ReasonCode.quotaExceeded);
     expect(bob.isOpen).toBe(true);
-    expect(test.broker.admin.events({ client: 'c', kind: 'refused', limit: 1 })).toMatchObject([
+    expect(test.running.admin.events({ client: 'c', kind: 'refused', limit: 1 })).toMatchObject([
       { refusalCause: 'quota', reason: expect.stringContaining('quotas.q.max_connections = 2') },
     ]);
     first.link.cut();
@@ -331,7 +331,7 @@ describe('A quota on connections and sessions', () => {
         for (const client of per ? (await test.broker.admin.clients()).clients : []) {
           const account = per === 'all' ? '' : (client.username ?? '');
           if (client.state !== 'away') expected.push(`${account} max_connections`);
-          const session = await test.broker.admin.client(client.clientId);
+          const session = await test.running.admin.client(client.clientId);
           if (session?.expirySeconds) expected.push(`${account} max_sessions`);
         }
         const counted = (await accounts(test)).flatMap(({ account, limits }) =>
@@ -367,7 +367,7 @@ describe('A change', () => {
     for (const [i, user] of ['ann', 'ann', 'bob'].entries())
       clients.push(await test.connect(persistent(`c${i}`, user)));
     const quotas = { c: { connectionsMax: 1 }, s: { sessionsMax: 2, per: 'all' }, r: { sessionsMax: 2 } } as const;
-    expect(Object.fromEntries(await test.broker.previewQuotas(quotas))).toEqual({ c: 1, s: 1, r: 0 });
+    expect(Object.fromEntries(await test.running.previewQuotas(quotas))).toEqual({ c: 1, s: 1, r: 0 });
     await test.broker.reconfigure({ quotas });
     await test.idle();
     expect(clients.map(({ isOpen }) => isOpen)).toEqual([true, true, true]);
@@ -388,7 +388,7 @@ describe('A change', () => {
   ])('to %j is refused, and the old quotas stay', async (quotas, message) => {
     await using test = await start({ old: { connectionsMax: 1 } });
     await expect(test.broker.reconfigure({ quotas: quotas as Quotas })).rejects.toThrow(message);
-    expect((await test.broker.quotaAccounts({ limit: 1 })).quotas).toEqual(['old']);
+    expect((await test.running.quotaAccounts({ limit: 1 })).quotas).toEqual(['old']);
   });
 });
 

@@ -11,7 +11,7 @@ import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { createBroker } from '../../src/index.js';
+import { createRunningBroker } from '../../src/create-broker.js';
 import { TlsCredentials } from '../../src/network/transport/tls-credentials.js';
 import { toFiles } from '../support/test-certificates.js';
 import { authority, bundle, certificate, type Issued, list, type Pem } from '../support/test-hierarchy.js';
@@ -55,7 +55,7 @@ async function start(
   const tls = { certificates: [{ cert: paths.cert, key: paths.key }], ca: paths.ca, crl: paths.crl, clientCertificate };
   const warnings: unknown[] = [];
   const logger = { ...nullLogger, warn: (...line: unknown[]) => void warnings.push(line.at(-1)), child: () => logger };
-  const broker = await createBroker({
+  const broker = await createRunningBroker({
     storage: new MemoryShardStorage({ clock: systemClock }),
     meta: createMemoryMeta(),
     logger,

@@ -12,7 +12,8 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import mqtt, { type IClientOptions } from 'mqtt';
 import type { BrokerOptions } from '../../src/api/options/options.js';
-import { type Credentials, createBroker } from '../../src/index.js';
+import { createRunningBroker } from '../../src/create-broker.js';
+import type { Credentials } from '../../src/index.js';
 import { openListener } from '../../src/network/transport/open-listener.js';
 import { TlsCredentials } from '../../src/network/transport/tls-credentials.js';
 import { TestBroker } from '../../src/testing/index.js';
@@ -27,7 +28,7 @@ async function open(options: BrokerOptions & { readonly logger?: Logger }) {
     seen.push(credentials);
     return { kind: 'unknown' } as const;
   };
-  const broker = await createBroker({
+  const broker = await createRunningBroker({
     logger: {},
     storage: new MemoryShardStorage({ clock: systemClock }),
     meta: createMemoryMeta(),

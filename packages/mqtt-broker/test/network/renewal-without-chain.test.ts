@@ -6,7 +6,7 @@ import { connect, type SecureVersion } from 'node:tls';
 import { expect, it } from '@jest/globals';
 import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { createBroker } from '../../src/index.js';
+import { createRunningBroker } from '../../src/create-broker.js';
 import { ClientVerdicts } from '../../src/network/transport/lone-certificates.js';
 import { toFiles } from '../support/test-certificates.js';
 import { authority, bundle, certificate, type Issued } from '../support/test-hierarchy.js';
@@ -28,7 +28,7 @@ it.each<['tls' | 'wss', SecureVersion]>([
   ['wss', 'TLSv1.3'],
 ])('is a problem over %s with %s, unless clients connect and none rejects it', async (kind, maxVersion) => {
   const paths = await toFiles({ cert: bundle([old, first]), key: old.key });
-  await using broker = await createBroker({
+  await using broker = await createRunningBroker({
     logger: nullLogger,
     listeners: [{ kind, host: '127.0.0.1', port: 0, tls: { certificates: [paths] } }],
   });

@@ -11,7 +11,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import mqtt from 'mqtt';
 import type { ClientReader } from '../../src/connection/client-reader.js';
-import { createBroker } from '../../src/index.js';
+import { createRunningBroker } from '../../src/create-broker.js';
 import { TlsCredentials, type TlsOptions } from '../../src/network/transport/tls-credentials.js';
 import { OpensslAuthority } from '../support/openssl-authority.js';
 import { newAuthority } from '../support/test-certificates.js';
@@ -90,7 +90,7 @@ describe.each(['required', 'optional'] as const)(
   (clientCertificate) => {
     async function start() {
       const notes = noting();
-      const broker = await createBroker({
+      const broker = await createRunningBroker({
         storage: new MemoryShardStorage({ clock: systemClock }),
         meta: createMemoryMeta(),
         logger: notes.logger,
@@ -286,7 +286,7 @@ describe.each(['tls', 'wss'] as const)('An open %s connection', (kind) => {
     await publish();
     const options = { ...tls, ca, crl, clientCertificate: 'required' } as const;
     const listener = { kind, host: '127.0.0.1', port: 0, tls: options };
-    await using broker = await createBroker({
+    await using broker = await createRunningBroker({
       logger: nullLogger,
       listeners: [listener, { ...listener, tls: { ...options, crl: undefined } }],
     });
@@ -350,7 +350,7 @@ it('A connection ends when an intermediate CA that only its client has is listed
   const publish = async () => writeFile(crl, (await own.list('root', dates)) + (await own.list('intermediate', dates)));
   await publish();
   const options = { ...tls, ca: own.path('root.pem'), crl, clientCertificate: 'required' } as const;
-  await using broker = await createBroker({
+  await using broker = await createRunningBroker({
     logger: nullLogger,
     listeners: [{ kind: 'tls', host: '127.0.0.1', port: 0, tls: options }],
   });
@@ -385,7 +385,7 @@ describe('On a runtime without the private internals of TLS', () => {
     await writeLists(inDays(9));
     const notes = noting();
     const names: unknown[] = [];
-    const broker = await createBroker({
+    const broker = await createRunningBroker({
       logger: notes.logger,
       auth: { anonymous: 'everywhere' },
       hooks: { onConnect: ({ peer }) => void names.push(peer.certificate?.commonName) },

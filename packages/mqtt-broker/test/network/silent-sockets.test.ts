@@ -8,7 +8,7 @@ import { until } from '@robustmq/stdx/internal/waits';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { CreateBrokerOptions } from '../../src/composition-root/create-broker-options.js';
-import { createBroker } from '../../src/index.js';
+import { createRunningBroker } from '../../src/create-broker.js';
 import { newAuthority, toFiles } from '../support/test-certificates.js';
 
 const authority = await newAuthority('test authority');
@@ -17,7 +17,7 @@ const tls = { certificates: [files] };
 const loopback = { host: '127.0.0.1', port: 0 } as const;
 
 const open = (options: CreateBrokerOptions) =>
-  createBroker({
+  createRunningBroker({
     logger: {},
     storage: new MemoryShardStorage({ clock: systemClock }),
     meta: createMemoryMeta(),

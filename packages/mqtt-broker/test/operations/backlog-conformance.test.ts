@@ -46,7 +46,7 @@ async function read({ portions }: Owed): Promise<{ shard: number; offset: number
   const found = [];
   for (const { shard, ranges, includes } of portions)
     for (const { from, to } of ranges) {
-      const id = at(test.broker.admin.backlogs().shardIds, shard);
+      const id = at(test.running.admin.backlogs().shardIds, shard);
       const { records } = await test.storage.read(id, { from, maxRecords: to - from });
       for (const { offset, message } of records.map(decodeRecord))
         if (message && includes?.(message, { shard, offset }) !== false)
@@ -61,12 +61,12 @@ describe.each(READERS)('The backlog of $title', ({ kind, filter, client: behavio
   const name = filter === GROUP ? GROUP : 'c';
   const backlog = () =>
     at(
-      test.broker.admin.backlogs().backlogs.filter((one) => one.kind === kind && one.name === name),
+      test.running.admin.backlogs().backlogs.filter((one) => one.kind === kind && one.name === name),
       0,
     );
   const firstOnes = async (count: number) => {
     const { shard, offset } = at(await read(backlog().owed(ALL)), count);
-    const offsets = test.broker.admin.backlogs().shardIds.map((_, other) => (other === shard ? offset : 0));
+    const offsets = test.running.admin.backlogs().shardIds.map((_, other) => (other === shard ? offset : 0));
     return { kind: 'below', offsets, shard, offset } as const;
   };
 
@@ -116,7 +116,7 @@ describe.each(READERS)('The backlog of $title', ({ kind, filter, client: behavio
   it('records what retention deletes once, and delivers the rest', async () => {
     const { shard, offset } = await firstOnes(1);
     await test.storage.trim(
-      at(test.broker.admin.backlogs().shardIds, shard),
+      at(test.running.admin.backlogs().shardIds, shard),
       kind === 'deadLetters' ? offset : offset - 1,
     );
     for (let second = 0; second < 12; second++) await test.advance('1s');

@@ -6,7 +6,7 @@ it('a dead letter of a bridge is not acknowledged while the addition of its stre
   const broker = await TestBroker.start();
   const publish = (topic: string) =>
     new Promise<string>((resolve) => {
-      const link = broker.broker.openLink();
+      const link = broker.running.openLink();
       if (link === undefined) throw new Error('the broker is closed');
       const bridge = new MqttClient(() => link, { clientId: '$bridge/b', protocolVersion: 5, reconnectPeriod: 0 });
       const end = (outcome: string) => bridge.end(true, () => resolve(outcome));

@@ -17,7 +17,7 @@ async function publish(broker: TestBroker, topicName: string, payloads: readonly
   await broker.idle();
 }
 
-async function queueOf({ broker }: TestBroker, limit = 100): Promise<string[]> {
+async function queueOf({ running: broker }: TestBroker, limit = 100): Promise<string[]> {
   const found: string[] = [];
   let from: QueuePosition | undefined;
   do {
@@ -81,12 +81,12 @@ describe('The queue of a session', () => {
     await client.subscribe('a', { qos: 1 });
     await publish(broker, 'a', [0, 1, 2]);
     expect(await queueOf(broker, 1)).toEqual(['queued a 1 1', 'queued a 2 1']);
-    expect(await broker.broker.admin.queue('app', LIMITS)).toMatchObject({ unlistedInflight: 1 });
-    expect(await broker.broker.admin.queue('unknown', LIMITS)).toBeUndefined();
+    expect(await broker.running.admin.queue('app', LIMITS)).toMatchObject({ unlistedInflight: 1 });
+    expect(await broker.running.admin.queue('unknown', LIMITS)).toBeUndefined();
   });
 });
 
-async function offsetsOf({ broker }: TestBroker, query: Partial<StreamQuery>): Promise<number[]> {
+async function offsetsOf({ running: broker }: TestBroker, query: Partial<StreamQuery>): Promise<number[]> {
   const found: number[] = [];
   let { from } = query;
   do {
@@ -148,18 +148,18 @@ describe('The messages of a stream', () => {
     const all = [...numbers(0, 300), GAP + 300, GAP + 301];
     expect(await offsetsOf(broker, {})).toEqual(all);
     expect(await offsetsOf(broker, { order: 'desc' })).toEqual(all.reverse());
-    expect(await broker.broker.admin.streams.list()).toMatchObject([{ messages: 302, isSizeExact: true }]);
+    expect(await broker.running.admin.streams.list()).toMatchObject([{ messages: 302, isSizeExact: true }]);
   });
 
   it('are truncated, and a page is bounded in bytes', async () => {
     await using broker = await start();
     await publish(broker, 'logs/a', Array(8).fill(Buffer.alloc(200_000, 0xff)));
     const query = { name: 'logs', order: 'desc', limit: 100, payloadBytesMax: 100_000 } as const;
-    const page = await broker.broker.admin.streams.messages(query);
+    const page = await broker.running.admin.streams.messages(query);
     const sizes = page?.messages.map(({ payload, payloadBytes }) => [payload.length, payloadBytes]);
     expect(sizes).toEqual(Array(3).fill([100_000, 200_000]));
     expect(await offsetsOf(broker, query)).toEqual(numbers(0, 8).reverse());
-    const [{ bytes = 0, isSizeExact } = {}] = await broker.broker.admin.streams.list();
+    const [{ bytes = 0, isSizeExact } = {}] = await broker.running.admin.streams.list();
     expect([Math.round(bytes / 1000), isSizeExact]).toEqual([1600, false]);
   });
 
@@ -168,7 +168,7 @@ describe('The messages of a stream', () => {
     await publish(broker, 'logs/a', [0, 1]);
     void broker.broker.streams.set(['journal logs/#']);
     for (let step = 0; step < 5; step++) await broker.advance('1s');
-    expect(await broker.broker.admin.streams.list()).toMatchObject([
+    expect(await broker.running.admin.streams.list()).toMatchObject([
       { name: 'journal', state: 'active', messages: 0, bytes: 0 },
       { name: 'logs', state: 'former', messages: 2, retentionMs: 3_600_000, isSizeExact: true },
     ]);
@@ -180,7 +180,7 @@ it('Watched topics are listed with their limits [alone: the oldest broker watche
   await using broker = await TestBroker.start({ engine: { watch: ['cellar/# silent=10m', '#'] } });
   await broker.advance('2s');
   for (const topic of ['cellar/Freezer', 'door', 'garden']) await publish(broker, topic, [1]);
-  const { silence } = broker.broker.admin;
+  const { silence } = broker.running.admin;
   await silence.forget('garden');
   expect(silence.watched({ search: 'freezer', limit: 10 })).toMatchObject({
     topics: [{ topic: 'cellar/Freezer', state: 'watched', limitMs: 600_000, limitSource: 'configured' }],

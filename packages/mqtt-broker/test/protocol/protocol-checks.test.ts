@@ -66,7 +66,10 @@ async function start(check: ProtocolCheck, mode: 'enforce' | 'warn') {
   const logger = { ...nullLogger, warn: (fields: object | string) => void lines.push(Object(fields)) };
   const engine = { receiveMaximum: 2 };
   const broker = await TestBroker.start({ meta: createMemoryMeta(), engine, logger, checks: { [check]: mode } });
-  const counts = () => [broker.broker.checks.countOf(check, 'served'), broker.broker.checks.countOf(check, 'refused')];
+  const counts = () => [
+    broker.running.checks.countOf(check, 'served'),
+    broker.running.checks.countOf(check, 'refused'),
+  ];
   return { broker, lines, counts, [Symbol.asyncDispose]: () => broker.close() };
 }
 

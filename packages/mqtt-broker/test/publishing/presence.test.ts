@@ -30,7 +30,7 @@ async function seconds(count: number): Promise<void> {
 
 async function retained() {
   await seconds(1);
-  return (await broker.broker.admin.retained.list({ filter: '$presence/#', limit: 100 })).messages;
+  return (await broker.running.admin.retained.list({ filter: '$presence/#', limit: 100 })).messages;
 }
 
 const parse = ({ payload }: { readonly payload: Buffer }): PresenceEvent => JSON.parse(payload.toString());
@@ -181,7 +181,7 @@ it('cannot be forged by a publish, a delay, a rewrite, a will, a bridge or the a
   }
   for (const topicName of ['$presence/pump', '$delayed/0/$presence/pump'])
     await expect(broker.broker.publish({ ...FORGED, topicName })).rejects.toThrow('reserved for the broker');
-  const link = broker.broker.openLink();
+  const link = broker.running.openLink();
   if (link === undefined) throw new Error('the broker is closed');
   const bridge = new MqttClient(() => link, { clientId: '$bridge/b', protocolVersion: 5, reconnectPeriod: 0 });
   await expect(bridge.publishAsync(FORGED.topicName, 'forged', { qos: 1 })).rejects.toThrow('Not authorized');

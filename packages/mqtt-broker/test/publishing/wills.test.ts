@@ -155,7 +155,7 @@ describe('While the disk is full, a will', () => {
     await broker.advance('1s');
     await broker.restart();
     await broker.advance('2s');
-    expect(String(broker.broker.admin.topic('wills').retained?.payload)).toBe('offline');
+    expect(String(broker.running.admin.topic('wills').retained?.payload)).toBe('offline');
   });
 
   it('is recorded if the broker stops after a new session has replaced its own', async () => {

@@ -62,7 +62,7 @@ describe('The queues of a node', () => {
     const { queuedBytes, messagesDropped } = broker.broker.stats;
     expect(queuedBytes).toBeLessThanOrEqual(68 * KB); // exceeded by one message at most
     expect(messagesDropped.queueFull).toBeGreaterThan(300);
-    expect(broker.broker.limits.countOf('node_queue')).toBe(messagesDropped.queueFull);
+    expect(broker.running.limits.countOf('node_queue')).toBe(messagesDropped.queueFull);
     // The memory of queued messages is released when their clients disconnect.
     for (const client of stuck) client.link.cut();
     await broker.idle();

@@ -75,7 +75,7 @@ it('Message counts exclude the offsets that a restore skipped [alone: counts rec
   addGaps(broker.storage);
   await broker.restart();
   await broker.advance('1s');
-  expect(await broker.broker.admin.bridges.queuedFor('offline')).toBe(5);
+  expect(await broker.running.admin.bridges.queuedFor('offline')).toBe(5);
   const counts: string[] = [];
   broker.broker.subscribe('$SYS/broker/store/messages/count', ({ payload }) => void counts.push(payload.toString()));
   await broker.advance('10s');
@@ -86,7 +86,7 @@ it('A count from before a restore is an upper bound, since an earlier gap may be
   await using broker = await TestBroker.start({ engine: { streams: ['logs logs/#'] } });
   await broker.broker.publish({ topicName: 'logs/1', payload: Buffer.from('x'), qos: 1 });
   await broker.advance('5s');
-  const preview = () => broker.broker.admin.deletionPreview.ofStreams(['logs keep=1s logs/#']);
+  const preview = () => broker.running.admin.deletionPreview.ofStreams(['logs keep=1s logs/#']);
   expect(await preview()).toMatchObject([{ messages: 1, isExact: true }]);
   addGaps(broker.storage);
   await broker.restart();

@@ -25,7 +25,7 @@ it.each<[string, string[] | undefined, number[] | undefined]>([
   await test.broker.publish({ topicName: 'home/lamp', payload: 'x', qos: 0 });
   for (const qos of [0, 1, 2] as const) await test.broker.publish({ topicName: 'home/button', payload: 'x', qos });
   expect(await received()).toEqual([[2], expected, expected, expected]);
-  const { receivers } = test.broker.admin.receivers({
+  const { receivers } = test.running.admin.receivers({
     topicName: 'home/button',
     qos: 1,
     payloadBytes: 1,

@@ -304,7 +304,7 @@ describe('The status of a group [alone: a peer may have the backlog]', () => {
     await start();
     const readers = new Map<string, () => unknown>();
     const register: MetricsRegistry['gauge'] = ({ name }, read) => void readers.set(name, read);
-    registerShareGroupMetrics({ ...nullMetrics, gauge: register, counter: register }, test.broker.admin.shareGroups);
+    registerShareGroupMetrics({ ...nullMetrics, gauge: register, counter: register }, test.running.admin.shareGroups);
     const scrape = (name: string) => {
       const samples = readers.get(`mqtt_share_group_${name}`)?.() as MetricSample[];
       return Object.fromEntries(samples.map(({ labels, value }) => [labels['group'], value]));
@@ -352,7 +352,7 @@ it('A resend continues behind the dead letters that wait for a retry', async () 
   const worker = await subscriber('worker');
   await publish(...jobs(70));
   while ((await reject(worker)).length > 0);
-  await test.broker.admin.shareGroups.prepare({ g: { deliveriesMax: 3, retryDelayMs: 600_000 } })();
+  await test.running.admin.shareGroups.prepare({ g: { deliveriesMax: 3, retryDelayMs: 600_000 } })();
   await resend();
   const resent = [...(await reject(worker)), ...(await reject(worker)), ...(await reject(worker))];
   expect(topicsOf(resent)).toEqual(jobs(70));

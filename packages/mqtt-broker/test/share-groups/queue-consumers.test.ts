@@ -61,7 +61,7 @@ it('an entry without consumers does not open a protected queue', async () => {
   const engine = { queues: { q: { filter: 'jobs/#' } } };
   await using test = await TestBroker.start({ engine });
   const subscribe = async () => (await (await test.connect()).subscribe(QUEUE, { qos: 1 })).reasonCodes;
-  await test.broker.admin.shareGroups.prepare({ q: { filter: 'jobs/#', consumers: ['worker'] } })();
+  await test.running.admin.shareGroups.prepare({ q: { filter: 'jobs/#', consumers: ['worker'] } })();
   await test.restart();
   expect(await subscribe()).toEqual([0x87]);
   await test.broker.admin.shareGroups.declare('q filter=jobs/#');

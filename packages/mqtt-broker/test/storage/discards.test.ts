@@ -102,7 +102,7 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   await offline('billing', '$replay/earliest/orders/#');
   await publish(3, ['orders/eu', 'orders/us']);
   const rules = ['deny subscribe orders/us', 'allow all #'];
-  expect(await test.broker.previewRules(undefined, rules)).toMatchObject({ messages: 3, isExact: true });
+  expect(await test.running.previewRules(undefined, rules)).toMatchObject({ messages: 3, isExact: true });
   await test.broker.reconfigure({ rules, limits: {} });
   expect(await respond(await resume('billing'))).toBe(3);
   expect(await recorded()).toEqual(['billing 3 revoked!']);
@@ -473,7 +473,7 @@ describe.each([
     await respond(await resume('other'));
     await emptyLog();
     expect(await recorded()).toEqual([`${queue} ~6 retention!`]);
-    expect(test.broker.admin.events({ kind: 'limit', limit: 1 })).toMatchObject([{ reason: 'retention' }]);
+    expect(test.running.admin.events({ kind: 'limit', limit: 1 })).toMatchObject([{ reason: 'retention' }]);
     expect(await respond(await resume('c'))).toBe(0);
   });
 
@@ -552,7 +552,7 @@ it('a queue among others is counted exactly, and is marked as an upper bound if 
   await start();
   for (const id of ['a', 'b']) await offline(id, id);
   await publish(3, ['a', 'b', 'b']);
-  const { admin } = test.broker;
+  const { admin } = test.running;
   const [one, all, hurried] = await Promise.all([
     admin.client('a', 1000),
     admin.clients({ countMs: 1000 }),

@@ -1,6 +1,6 @@
 // Names the largest and the oldest queues of the cluster and its dead letters, with the commands that free their space.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Config } from '@robustmq/node-runtime';
 import { formatByteSize, MiB } from '@robustmq/stdx/byte-size';
 import { ageOf } from '@robustmq/stdx/clock';

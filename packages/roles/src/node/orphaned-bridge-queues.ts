@@ -1,6 +1,6 @@
 // Reports the queues of renamed or removed bridges. Nothing reads them until an operator reassigns or discards them.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type BridgeProblem, type BridgeReport, formatDuration, lagMsOf } from '../status/bridge-status.js';
 import type { BridgeMetadataStore } from './bridge-metadata-store.js';

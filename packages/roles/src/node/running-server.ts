@@ -3,7 +3,8 @@
 
 import { get, type RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { MessageShardsStatus, StreamsStatus } from '@robustmq/mqtt-broker';
+import type { StreamsStatus } from '@robustmq/mqtt-broker';
+import type { MessageShardsStatus } from '@robustmq/mqtt-broker/internal';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import {
   type Address,

@@ -2,8 +2,7 @@
 // delete what another broker would keep (compare-settings.ts).
 
 import { isDeepStrictEqual } from 'node:util';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
-import type { AccessDifferences, Retention } from '@robustmq/mqtt-broker/internal';
+import type { AccessDifferences, Retention, RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { type Config, sharedSettings } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';

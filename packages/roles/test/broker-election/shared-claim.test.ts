@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { BrokerPort } from '@robustmq/mqtt-broker';
+import { BrokerPort } from '@robustmq/mqtt-broker/internal';
 import { Health, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';

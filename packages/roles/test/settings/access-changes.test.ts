@@ -5,8 +5,14 @@ import { rmSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { type RunningBroker, type StartBrokerDeps, startBroker } from '@robustmq/mqtt-broker';
-import { DUMMY_HASH, DUMMY_VERIFIER, installPlugins } from '@robustmq/mqtt-broker/internal';
+import {
+  DUMMY_HASH,
+  DUMMY_VERIFIER,
+  installPlugins,
+  type RunningBroker,
+  type StartBrokerDeps,
+  startBroker,
+} from '@robustmq/mqtt-broker/internal';
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, type LoadedConfig, loadConfig, publicName } from '@robustmq/node-runtime';
 import { allSettings } from '@robustmq/node-runtime/internal';

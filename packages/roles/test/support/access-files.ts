@@ -5,7 +5,8 @@ import { createHmac, scryptSync } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ListenerOptions, PeerAddress, RunningBroker } from '@robustmq/mqtt-broker';
+import type { ListenerOptions, PeerAddress } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { MockRequest, MockResponse } from '../../../mqtt-broker/test/support/mock-http.js';
 

@@ -1,7 +1,8 @@
 // The callbacks of an application in each broker: a listener that republishes, and a delivery hook that publishes and
 // disconnects. Each process is one more publisher of the history, so its messages are checked like those of a client.
 
-import type { BrokerHooks, RunningBroker } from '@robustmq/mqtt-broker';
+import type { BrokerHooks } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { variedPayload } from '@robustmq/stdx/internal/payloads';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { BrokerLife } from './broker-program.js';

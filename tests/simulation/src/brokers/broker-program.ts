@@ -2,13 +2,8 @@
 // clients, faults and checks.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type {
-  BrokerOptions,
-  ClientTransport,
-  QueueOptions,
-  RunningBroker,
-  StartBrokerDeps,
-} from '@robustmq/mqtt-broker';
+import type { BrokerOptions, ClientTransport, QueueOptions } from '@robustmq/mqtt-broker';
+import type { RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';

@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { SimWorld } from '@robustmq/meta-raft/testing';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { Application } from './application.js';
 import { BrokerNemesis } from './broker-nemesis.js';

@@ -4,7 +4,7 @@
 //   - No portion lies below the lowest() of its backlog.
 //   - Neither a trim nor a compaction deletes a message that a backlog has only in the log.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { decodeRecord } from '@robustmq/mqtt-broker/internal';
 import type { AppendOptions, AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 

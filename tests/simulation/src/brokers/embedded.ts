@@ -1,6 +1,6 @@
 // A program that embeds the broker: it is the only user of its storage and metadata.
 
-import { startBroker } from '@robustmq/mqtt-broker';
+import { startBroker } from '@robustmq/mqtt-broker/internal';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 import { optionsOf } from './one-at-a-time.js';
 

@@ -5,7 +5,7 @@
 //   - A message arrives at most once more for each rewind that may have covered it.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { BrokerLife } from './broker-program.js';

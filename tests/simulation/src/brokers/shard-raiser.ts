@@ -1,7 +1,7 @@
 // Raises the configured number of message shards one machine at a time, while faults restart machines. The verdict
 // checks that the last number is in effect everywhere.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { BrokerLife } from './broker-program.js';
 import type { StreamChangerDeps } from './stream-changer.js';
 

@@ -1,6 +1,7 @@
 // Active-active brokers: mqtt.cluster.brokers = many.
 
-import { type BrokerClusterOptions, type ClientTransport, startBroker } from '@robustmq/mqtt-broker';
+import type { ClientTransport } from '@robustmq/mqtt-broker';
+import { type BrokerClusterOptions, startBroker } from '@robustmq/mqtt-broker/internal';
 import { closeWhenLost } from '@robustmq/roles/testing';
 import { pause } from '@robustmq/stdx/pause';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';

@@ -3,7 +3,7 @@
 // that its status names.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { BrokerLife } from './broker-program.js';
 import { describe, type Message, matches, WILLS } from './history.js';

@@ -2,7 +2,8 @@
 // and backups through their commands. The checks reach each broker through startBroker().
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { BrokerOptions, RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker';
+import type { BrokerOptions } from '@robustmq/mqtt-broker';
+import type { RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker/internal';
 import { type Deletion, DeletionStore } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { ClaimOracle } from '../brokers/claim-oracle.js';

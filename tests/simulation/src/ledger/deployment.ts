@@ -1,8 +1,8 @@
 // The brokers of a run, as the clients and the operator use them. Their machines are either whole nodes, or a model
 // that is many times cheaper.
 
-import type { Discard, RunningBroker } from '@robustmq/mqtt-broker';
-import type { Deletion } from '@robustmq/mqtt-broker/internal';
+import type { Discard } from '@robustmq/mqtt-broker';
+import type { Deletion, RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Prng } from '@robustmq/stdx/prng';

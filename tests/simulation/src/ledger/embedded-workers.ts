@@ -4,7 +4,8 @@
 //   - The attempt of a job never decreases, unless a process was killed or fenced.
 //   - A healthy job never becomes a dead letter, even if it runs beside the one that crashes (ledger.ts).
 
-import type { RunningBroker, WorkContext } from '@robustmq/mqtt-broker';
+import type { WorkContext } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { RESTART_MS } from '../brokers/sim-node.js';

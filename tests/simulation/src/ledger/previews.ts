@@ -1,6 +1,6 @@
 // Asks for the dry run of a change before it is made, so that the ledger can compare it with the records.
 
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { QueueClients } from './queue-clients.js';
 
 interface Preview {

@@ -1,6 +1,7 @@
 // The configuration that all machines share. The operator edits it, and a broker reads it at a start or a reload.
 
-import type { BrokerHooks, BrokerOptions, RunningBroker, StreamPolicy } from '@robustmq/mqtt-broker';
+import type { BrokerHooks, BrokerOptions, StreamPolicy } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { DAY_MS, type Run } from './features.js';
 

@@ -7,8 +7,9 @@
 //     During a fault, a broker may have been replaced without knowing it, and the jobs of its workers are exempt.
 //   - A job keeps its id, also as a dead letter.
 
-import type { RunningBroker, WorkContext } from '@robustmq/mqtt-broker';
+import type { WorkContext } from '@robustmq/mqtt-broker';
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { checkedLabelOf } from '@robustmq/stdx/internal/payloads';

@@ -1,7 +1,7 @@
 // Registers the metrics of share groups. Clients choose the group names, so their number as labels is bounded.
 
 import { type MetricSample, type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
-import type { ShareGroupAdmin, ShareGroupStatus } from '../../operations/admin/share-group-admin.js';
+import type { ShareGroupManager, ShareGroupStatus } from '../../operations/admin/share-group-admin.js';
 
 /** Configured groups always have their own label, and so do this many others, until they end. */
 const LABELS_MAX = 100;
@@ -11,7 +11,7 @@ const OTHER = '+other';
 
 const sum = (one: number, other: number): number => one + other;
 
-export function registerShareGroupMetrics(metrics: MetricsRegistry, groupAdmin: ShareGroupAdmin): void {
+export function registerShareGroupMetrics(metrics: MetricsRegistry, groupAdmin: ShareGroupManager): void {
   if (metrics === nullMetrics) return;
   void groupAdmin.measurePeriodically();
   const labelled = new Set<string>();

@@ -1,5 +1,5 @@
 import { withoutUndefined } from '@robustmq/stdx/without-undefined';
-import type { ShareGroupAdmin } from '../../operations/admin/share-group-admin.js';
+import type { ShareGroupManager } from '../../operations/admin/share-group-admin.js';
 import { MqttError } from '../../protocol/errors.js';
 import {
   NEW_QUEUE_DEFAULTS,
@@ -22,18 +22,18 @@ export interface WorkerQueue {
 
 /** Declares the queues of workers, and holds their memberships on one broker instance. */
 export class WorkerHost {
-  readonly #groupAdmin: ShareGroupAdmin;
+  readonly #groupAdmin: ShareGroupManager;
   readonly #registry: WorkerRegistry;
   readonly #consumers = new Set<WorkerConsumer>();
   #isClosed = false;
 
-  constructor(groupAdmin: ShareGroupAdmin, registry: WorkerRegistry) {
+  constructor(groupAdmin: ShareGroupManager, registry: WorkerRegistry) {
     this.#groupAdmin = groupAdmin;
     this.#registry = registry;
     groupAdmin.onPolicyChange(() => this.#leaveMissingQueues());
   }
 
-  /** Errors: those of ShareGroupAdmin.declare(). */
+  /** Errors: those of ShareGroupManager.declare(). */
   async declare({ queue, resets, concurrency }: WorkerQueue): Promise<void> {
     const entry = this.#groupAdmin.configured(queue.group);
     if (entry?.retryDelayMs === null)

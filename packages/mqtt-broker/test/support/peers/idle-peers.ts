@@ -4,7 +4,6 @@
 import type { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { BrokerOptions } from '../../../src/api/options/options.js';
-import type { Broker } from '../../../src/broker.js';
 import { BROKER_KEYS } from '../../../src/cluster/broker-list.js';
 import { type BrokerClusterOptions, ClusterFacade } from '../../../src/cluster/cluster-facade.js';
 import { type StartBrokerDeps, startBroker } from '../../../src/composition-root/start-broker.js';
@@ -12,6 +11,7 @@ import type { SessionEngine } from '../../../src/engine/contract/engine-contract
 import { type EngineOptions, resolveEngineOptions } from '../../../src/engine/contract/engine-options.js';
 import { LimitViolationReporter } from '../../../src/limits/limit-violation-reporter.js';
 import type { ClientTransport } from '../../../src/network/transport/transport.js';
+import type { RunningBroker } from '../../../src/running-broker.js';
 import { ReplacedBrokerCheck } from '../../../src/storage/metadata/replaced-broker-check.js';
 import { transportPair } from '../../../src/testing/transport-pair.js';
 import { createTestEngine } from '../create-test-engine.js';
@@ -57,7 +57,7 @@ export async function startBesidePeers<T extends Closable>(
   const starting = PEER_NODES.map((node) =>
     startBroker(peerOptions, { storage, storages, meta, clock, cluster: placeOf(node) }),
   );
-  const peers: readonly Broker[] = await whileTimePasses(clock, Promise.all(starting));
+  const peers: readonly RunningBroker[] = await whileTimePasses(clock, Promise.all(starting));
   const close = tested.close.bind(tested);
   tested.close = async () => {
     await Promise.all([close(), ...peers.map((peer) => peer.close())]);

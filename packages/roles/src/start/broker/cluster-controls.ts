@@ -1,4 +1,4 @@
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { checkClocks } from '../../health/clock-health.js';
 import { IMPAIRING_CHECKS } from '../../health/degraded-broker-check.js';
 import type { BrokerInstance } from '../../node/broker-instance.js';

@@ -1,7 +1,8 @@
 // Starts a broker under its claim. Earlier brokers are fenced before it reads anything.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { BrokerOptions, RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker';
+import type { BrokerOptions } from '@robustmq/mqtt-broker';
+import type { RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker/internal';
 import { startBroker } from '@robustmq/mqtt-broker/internal';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';

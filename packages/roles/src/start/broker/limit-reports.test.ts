@@ -7,7 +7,7 @@ import { reportQuotas, reportSizeLimit } from './limit-reports.js';
 /** The user `loud` queues 6 MiB for itself, after 10 messages for `quiet`. */
 async function fill(options: TestBrokerOptions, open = ['health', 'clients']) {
   const test = await TestBroker.start({ engine: { messageRetentionTotalBytes: 4 * MiB }, ...options });
-  const { broker, clock } = test;
+  const { running: broker, clock } = test;
   const warnings: string[] = [];
   const node = {
     app: { name: 'robust-server' },

@@ -2,7 +2,7 @@
 // delete messages. Neither is a fault of the node, so both pass, with a detail text.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { formatByteSize } from '@robustmq/stdx/byte-size';

@@ -1,7 +1,8 @@
 // Starts a broker instance on a node, and registers its addresses, health checks and files. A server and an application
 // differ only in the options, and in what they add around the broker.
 
-import type { BrokerOptions, RunningBroker } from '@robustmq/mqtt-broker';
+import type { BrokerOptions } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { impairmentOf } from '../../health/degraded-broker-check.js';

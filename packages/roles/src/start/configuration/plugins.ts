@@ -1,6 +1,6 @@
 // Runs the plug-ins of `mqtt.plugins` on a broker.
 
-import { createBroker, type RunningBroker } from '@robustmq/mqtt-broker';
+import { type Broker, createBroker } from '@robustmq/mqtt-broker';
 import { installPlugins } from '@robustmq/mqtt-broker/internal';
 import type { LoadedConfig, RunContext } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -20,7 +20,7 @@ const HANDLER_PARAMETER_COUNTS = {
 /** Called for every broker instance before it accepts clients. Errors: CONFIG_INVALID. */
 export async function startPlugins(
   { loaded, clock, log }: Pick<Node, 'loaded' | 'clock'> & { readonly log: Logger },
-  broker: RunningBroker,
+  broker: Broker,
 ): Promise<void> {
   const plugins = await importPlugins(loaded, clock);
   if (plugins.length === 0) return;

@@ -3,7 +3,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { QueueOptions, RunningBroker } from '@robustmq/mqtt-broker';
+import type { QueueOptions } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { readQueues, resolveEngineOptions, SHARE_GROUP_OPTIONS } from '@robustmq/mqtt-broker/internal';
 import type { Config } from '@robustmq/node-runtime';
 import { BridgeMetadataStore } from '../../node/bridge-metadata-store.js';

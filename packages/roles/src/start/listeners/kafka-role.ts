@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto';
 import { firstOffsetAt } from '@robustmq/journal-engine/client';
 import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
-import { type ListenerOptions, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
-import { DeletionStore } from '@robustmq/mqtt-broker/internal';
+import { type ListenerOptions, MqttError } from '@robustmq/mqtt-broker';
+import { DeletionStore, type RunningBroker } from '@robustmq/mqtt-broker/internal';
 import {
   advertisedGrpcAddress,
   type Config,
