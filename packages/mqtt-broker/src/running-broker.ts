@@ -275,11 +275,12 @@ export class RunningBroker implements Broker {
       await deps.beforeListening?.(broker);
       for (const [i, listener] of options.listeners.entries())
         broker.#listeners.push(await broker.#listen(listener, i));
+      for (const listener of broker.#listeners)
+        if (listener.kind === 'quic') await broker.#sharedPorts.checkQuic(listener);
     } catch (error) {
       await broker.#closeAcceptors();
       throw error;
     }
-    for (const listener of broker.#listeners) broker.#sharedPorts.checkListener(listener);
     broker.#sys.start();
     return broker;
   }
@@ -754,22 +755,12 @@ export class RunningBroker implements Broker {
     return this.#pubSub.publish(message);
   }
 
-  /**
-   * Like publish(), and passes the broker's copy of the message to `onCopied`, which must not change it.
-   */
   publishAndShare(message: LocalMessage, onCopied: (copy: LocalMessage) => void): Promise<void> {
-    return this.#pubSub.publish(message, onCopied);
+    return this.#pubSub.publishAndShare(message, onCopied);
   }
 
-  /**
-   * Like publish(). Resolves to `not retained` if a limit has kept a delivered QoS 0 message from being retained.
-   */
-  async publishAndReport(message: ApplicationMessage): Promise<'published' | 'not retained'> {
-    let outcome: 'published' | 'not retained' = 'published';
-    await this.#pubSub.publish(message, undefined, () => {
-      outcome = 'not retained';
-    });
-    return outcome;
+  publishAndReport(message: ApplicationMessage): Promise<'published' | 'not retained'> {
+    return this.#pubSub.publishAndReport(message);
   }
 
   /**
@@ -890,6 +881,7 @@ export class RunningBroker implements Broker {
         this.#accept(transport, load, origin);
       },
       onRevocationList: lists?.replace,
+      exclusive: this.cluster === undefined, // workers of node:cluster that share a port must share their messages
       clock,
       logger,
       refusals: refusalLog(refusals, limitReporter),

@@ -1,12 +1,13 @@
-// The built libraries in an application's process: in node:cluster, short of file descriptors, and with nothing else to do.
+// The built libraries in an application's process: in node:cluster, short of disk space or file descriptors, and with nothing else to do.
 
 import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { freePort, repositoryRoot } from '../src/server-process.js';
+import { canMount, mountSmall, unmount } from '../src/small-disk.js';
 
 let directory: string;
 beforeEach(async () => {
@@ -64,15 +65,25 @@ describe('in node:cluster', () => {
     expect(lines).toEqual(['broker EADDRINUSE', 'grpc PORT_IN_USE', 'kafka ADDRESS_IN_USE', 'meta ADDRESS_IN_USE']);
   });
 
-  it('a broker without peers warns about the ports that it shares, and no others', async () => {
-    const [own, tcp, web] = [await freePort(), await freePort(), await freePort()];
+  it.each(['tcp', 'ws'])('only one broker without peers gets a %s port', async (kind) => {
+    const lines = await runWorkers(
+      2,
+      `${BROKER} ${LOGGER}
+      await createBroker({ listeners: [{ kind: '${kind}', port: ${await freePort()} }], logger })
+        .catch(({ code, message }) => console.log(code, message));`,
+    );
+    expect(lines).toEqual([expect.stringMatching(/^ADDRESS_IN_USE .*createClusterBroker\(\)/)]);
+  });
+
+  it("a broker without peers warns about the application's ports that it shares, and no others", async () => {
+    const [tcp, web] = [await freePort(), await freePort()];
     const lines = await runWorkers(
       2,
       `${BROKER} ${LOGGER}
       import { once } from 'node:events';
       import http from 'node:http';
       import net from 'node:net';
-      const ports = [${own}, 0, id === 1 ? ${await freePort()} : ${await freePort()}];
+      const ports = [0, id === 1 ? ${await freePort()} : ${await freePort()}];
       const broker = await createBroker({ listeners: ports.map((port) => ({ kind: 'tcp', port })), logger });
       const tcp = net.createServer(broker.acceptStream).listen(${tcp}, '127.0.0.1');
       const web = http.createServer().listen(${web}, '127.0.0.1');
@@ -88,7 +99,7 @@ describe('in node:cluster', () => {
       }`,
     );
     const warned = lines.map((line) => Number(/shares 127.0.0.1:(\d+) .*createClusterBroker/.exec(line)?.[1]));
-    expect(warned).toEqual([own, tcp, web].sort());
+    expect(warned).toEqual([tcp, web].sort());
   });
 
   it('an embedded cluster forms, and shares its MQTT port without a warning', async () => {
@@ -103,6 +114,45 @@ describe('in node:cluster', () => {
       console.log(id, (await new Promise((resolve) => broker.subscribe('from/' + (3 - id), resolve))).topicName);`,
     );
     expect(lines).toEqual(['1 from/2', '2 from/1']);
+  });
+});
+
+(canMount() ? describe : describe.skip)('on a full disk', () => {
+  const STARTS = {
+    'createBroker()': async () => `${BROKER} const broker = await createBroker({ directory: 'disk/data', logger });`,
+    'createClusterBroker()': async () => `import { createClusterBroker } from ${built('cluster')};
+      const broker = await createClusterBroker({ nodeId: 1, peers: { 1: '127.0.0.1:${await freePort()}' },
+        secret: 'a secret of the test', directory: 'disk/data', logger });`,
+  };
+
+  it.each(Object.entries(STARTS))('a republishing listener does not end the process of %s', async (_, start) => {
+    const disk = join(directory, 'disk');
+    await mkdir(disk);
+    mountSmall(disk, 400);
+    try {
+      const lines = await run(`
+        import { appendFileSync } from 'node:fs';
+        let hasFailed = false;
+        const logger = { error: (...line) => (hasFailed ||= line.includes('publish() failed')) };
+        ${await start()}
+        await broker.queues.add('copies', { filter: 'copy' });
+        broker.subscribe('original', ({ payload }) => void broker.publish({ topicName: 'copy', payload }));
+        try {
+          for (;;) appendFileSync('disk/filler', Buffer.alloc(1 << 20));
+        } catch {}
+        for (let n = 0; !hasFailed; n++) {
+          const payload = Buffer.alloc(200_000, String(n));
+          await broker.publish({ topicName: 'original', payload });
+          await broker.queues.list();
+          await new Promise(setImmediate);
+        }
+        await new Promise(setImmediate); // Node reports rejections after the microtasks
+        console.log(await broker.publish({ topicName: 'copy', payload: Buffer.alloc(200_000, 'last') }).catch(({ code }) => code));
+        process.exit(0);`);
+      expect(lines).toEqual(['DISK_FULL']);
+    } finally {
+      unmount(disk);
+    }
   });
 });
 

@@ -24,6 +24,10 @@ it('passes every message to the hooks', async () => {
   expect(refused.reasonCode).toBe(0x87);
 
   const invited = { properties: { userProperties: [['invitation', 'yes']] } } as const;
+  const properties = { userProperties: [['from', 'device-7']] } as const;
+  const will = { topicName: 'a', payload: Buffer.from('forged'), qos: 0, retain: false, properties } as const;
+  expect((await broker.open().connect({ ...invited, clientId: 'forger', will })).reasonCode).toBe(0x87);
+
   const watcher = await broker.connect(invited);
   expect((await watcher.subscribe(['#', 'a'])).reasonCodes).toEqual([0x87, 0]);
   const device = await broker.connect({ ...invited, clientId: 'device-7' });

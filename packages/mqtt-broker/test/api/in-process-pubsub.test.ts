@@ -3,7 +3,7 @@ import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testin
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import type { ApplicationMessage } from '../../src/index.js';
+import type { ApplicationMessage, Broker } from '../../src/index.js';
 
 const untyped = (message: unknown) => message as ApplicationMessage;
 
@@ -71,6 +71,32 @@ it('A rejected message is logged, and does not crash an application that ignores
   expect(logError).toHaveBeenCalledWith({ error, times: 1 }, expect.stringMatching(/^publish\(\) was called with/));
 });
 
+it.each<[string, (broker: Broker, message: ApplicationMessage) => unknown]>([
+  ['ignores', (broker, message) => void broker.publish(message)],
+  ['returns', (broker, message) => broker.publish(message)],
+  ['awaits', async (broker, message) => await broker.publish(message)],
+])('A listener that republishes on a full disk, and %s the promise, only causes a log line', async (_, republish) => {
+  const logError = jest.fn();
+  await using test = await TestBroker.start({ logger: { ...nullLogger, error: logError } });
+  const { broker } = test;
+  await broker.queues.add('copies', { filter: 'copy' });
+  broker.subscribe('original', ({ payload }) => republish(broker, { topicName: 'copy', payload }));
+  test.failAppends('DISK_FULL');
+  await broker.publish({ topicName: 'original', payload: 'first' });
+  await test.idle(); // jest fails a test with an unhandled rejection
+  expect(logError).toHaveBeenCalledWith({ error: expect.any(String), times: 1 }, 'publish() failed');
+  await expect(broker.publish({ topicName: 'copy', payload: 'second' })).rejects.toMatchObject({ code: 'DISK_FULL' });
+});
+
+it('The aedes API publishes at QoS 0 by default', async () => {
+  await using test = await TestBroker.start();
+  const levels: number[] = [];
+  test.broker.subscribe('a', ({ qos }) => void levels.push(qos));
+  for (const qos of [undefined, null]) test.broker.aedes.publish(Object({ topic: 'a', payload: `${qos}`, qos }));
+  await test.idle();
+  expect(levels).toEqual([0, 0]);
+});
+
 it('null is an absent value', async () => {
   await using broker = await TestBroker.start({});
   const watcher = await broker.connect();
@@ -87,7 +113,7 @@ it('Messages have defaults, and payloads may be text or bytes', async () => {
   for (const payload of ['ü', new Uint8Array([0xc3, 0xbc]), Buffer.from('ü')]) {
     await broker.broker.publish({ topicName: 'a', payload });
     const message = await watcher.receive('publish');
-    expect([message.payload.toString(), message.qos, message.retain]).toEqual(['ü', 0, false]);
+    expect([message.payload.toString(), message.qos, message.retain]).toEqual(['ü', 1, false]);
   }
 });
 
@@ -106,7 +132,7 @@ describe('After close()', () => {
 
   it('publish() resolves, and storage that is still open persists the message for the next start', async () => {
     const { broker, session, lines } = await closedBroker();
-    await broker.broker.publish({ topicName: 'kept/0', payload: 'not heard' });
+    await broker.broker.publish({ topicName: 'kept/0', payload: 'not heard', qos: 0 });
     await broker.broker.publish({ topicName: 'kept/1', payload: 'late', qos: 1 });
     await broker.broker.publish({ topicName: 'state', payload: 'down', qos: 1, retain: true });
     expect(lines).toEqual([expect.stringMatching(/^publish\(\) was called after close\(\)/)]);
@@ -124,7 +150,7 @@ describe('After close()', () => {
     const { broker } = await closedBroker({ storage });
     await storage.close();
     void broker.broker.publish({ topicName: 'kept/1', payload: 'lost', qos: 1 }); // jest fails a test with an unhandled rejection
-    await broker.broker.publish({ topicName: 'kept/1', payload: 'fleeting' });
+    await broker.broker.publish({ topicName: 'kept/1', payload: 'fleeting', qos: 0 });
     await expect(broker.broker.publish({ topicName: 'kept/1', payload: 'lost', qos: 1 })).rejects.toMatchObject({
       code: 'ENGINE_CLOSED',
       message: expect.stringContaining('the storage is closed'),

@@ -161,6 +161,12 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
     expect(warned()).toHaveLength(20);
   });
 
+  it('stores a job without qos until a worker runs', async () => {
+    await publish({ topicName: 'orders/1', payload: 'early' });
+    expect((await settled(test, test.broker.queues.get('billing')))?.jobs?.waiting).toBe(1);
+    expect(warn).not.toHaveBeenCalled();
+  });
+
   it('warns of a keyed job at QoS 0', async () => {
     await publish({ ...job(undefined, 'reading'), qos: 0 }, { ...job('a', 'order/1'), qos: 0 });
     expect(warn.mock.calls).toEqual([[expect.stringContaining('has QoS 0'), { topic: 'order/1' }]]);

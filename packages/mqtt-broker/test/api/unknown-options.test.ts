@@ -5,6 +5,7 @@ import { eventually } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { Aedes } from '../../src/aedes.js';
+import { openClusterPort } from '../../src/api/aedes/cluster-option.js';
 import { checkReplacedOptions, withAnonymousDefault } from '../../src/api/aedes/protective-options.js';
 import { AccessStore, type ApplicationMessage, type Broker, createBroker } from '../../src/index.js';
 import { TestBroker } from '../../src/testing/test-broker.js';
@@ -178,3 +179,22 @@ it('Aedes admits remote anonymous clients only where there is no login', () => {
     undefined,
   ]);
 });
+
+it.each([{ address: '0.0.0.0:0' }, { address: '0.0.0.0:0', secret: '' }, { address: '127.0.0.1:0', bind: '0.0.0.0' }])(
+  'The aedes cluster %j needs a secret',
+  async (cluster) => {
+    const starting = Aedes.createBroker({ ...stores(), cluster: { nodeId: 1, ...cluster } });
+    await expect(starting).rejects.toMatchObject({
+      code: 'INVALID_OPTION',
+      message: expect.stringMatching(/^cluster.secret is missing/),
+    });
+  },
+);
+
+it.each([{ address: '127.0.0.1:0' }, { address: 'localhost:0' }, { address: 'proxy:0', bind: '127.0.0.1' }])(
+  'The aedes cluster %j on loopback needs no secret',
+  async (cluster) => {
+    await using port = (await openClusterPort({ nodeId: 1, ...cluster }, () => {})).network;
+    expect(port.port).toBeGreaterThan(0);
+  },
+);

@@ -106,8 +106,8 @@ export function asMessage(message: DeliveredMessage, { brokerId, brokerCounter }
 }
 
 /** Converts a packet that the program publishes. */
-export function fromAedesPublish({ topic, payload, qos = 0, retain = false, properties }: PublishInput): LocalMessage {
-  const message = { topicName: topic, payload: bytesOf(payload), qos, retain };
+export function fromAedesPublish({ topic, payload, qos, retain = false, properties }: PublishInput): LocalMessage {
+  const message = { topicName: topic, payload: bytesOf(payload), qos: qos ?? 0, retain }; // the default of aedes
   if (properties == null) return message;
   const { messageExpiryInterval } = properties;
   return { ...message, properties: fromAedesProperties(properties), messageExpiryInterval };

@@ -32,7 +32,7 @@ export interface Client extends AsyncDisposable {
     options?: ClientWorkOptions,
   ): Promise<QueueWorker>;
   /**
-   * Publishes at QoS 0 or 1, in the order of the calls. At QoS 1, it resolves once the server has stored the message
+   * Publishes at QoS 1 or 0, in the order of the calls. At QoS 1, it resolves once the server has stored the message
    * for its queues, or with a warning if nothing takes it. After a lost connection, the pending messages are sent again
    * if all have QoS 1 and an `idempotencyKey`. An error has `next: 'unknown'` if the message may be stored.
    * Errors: CONNECTION_CLOSED, NOT_AUTHORIZED, QUOTA_EXCEEDED, RATE_EXCEEDED,

@@ -70,7 +70,7 @@ export function attachTo(
     );
   taken.set(server, paths.add(asked));
   const { refusals, clock } = deps;
-  const upgrade = { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock, isOwnSocket: false };
+  const upgrade = { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock };
   const take = upgradesTo(deps.accept, upgrade);
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
     const wanted = withoutSlash(pathOf(request));

@@ -21,8 +21,7 @@ interface WatchedSocket extends Duplex {
 }
 
 /**
- * Overrides two methods of this one socket, so it must not belong to the application. The caller must read the socket
- * to its end, or destroy it.
+ * Overrides two methods of this one socket. The caller must read the socket to its end, or destroy it.
  */
 export function deferWriteFailure(socket: WatchedSocket, listener: WriteFailureListener): void {
   socket[listenerOf] = listener;

@@ -1,3 +1,4 @@
+import cluster from 'node:cluster';
 import type { Server } from 'node:net';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -57,7 +58,7 @@ export interface OpenListenerDeps {
   readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;
-  /** Whether the port identifies this node, so that workers of node:cluster must not share it. Default false. */
+  /** Whether workers of node:cluster must not share the port. Default false. */
   readonly exclusive?: boolean | undefined;
   /** TLS session ticket keys shared by those processes. */
   readonly ticketKeys?: Buffer | undefined;
@@ -91,13 +92,16 @@ export interface ListenDeps extends Address {
   acceptorFor(behind: Server, options: { readonly allowHalfOpen: boolean }): SocketAcceptor;
 }
 
+const WORKER_ADVICE =
+  "Workers of node:cluster or pm2 can share an MQTT port only with createClusterBroker() of 'robustmq/cluster'";
+
 /** Creates the error for a failed bind, including advice on how to fix it. */
 export function bindError({ host, port }: Address, error: unknown): MqttError {
   const code = typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined;
   const address = addressOf({ address: host, port });
   const inUse = isOwnPort(port)
     ? `this process already listens there; choose another port. ${LOADED_TWICE_ADVICE}`
-    : 'another process listens there; stop it, or choose another port';
+    : `another process listens there; stop it, or choose another port${cluster.isWorker ? `. ${WORKER_ADVICE}` : ''}`;
   const advice =
     code === 'EADDRINUSE'
       ? inUse

@@ -1,4 +1,5 @@
-// Warns if workers of node:cluster share a port that they should not.
+// Detects that workers of node:cluster share a port which the broker cannot bind exclusively: that of an application's
+// server, or of QUIC.
 //
 // A worker cannot ask the primary process who else listens. So each one claims a name for the port, as an abstract
 // socket or a named pipe, and a taken name shows that another broker has the port. The name ends with its process.
@@ -6,7 +7,7 @@
 import cluster from 'node:cluster';
 import { createServer, type Server } from 'node:net';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Address, Listener } from './listener-interface.js';
+import { type Address, bindError, type Listener } from './listener-interface.js';
 import { addressOf } from './transport.js';
 
 const NAMESPACES: Partial<Record<NodeJS.Platform, string>> = { linux: '\0', win32: '\\\\.\\pipe\\' };
@@ -20,27 +21,35 @@ const CONSEQUENCES = {
   udp: 'The packets of a QUIC connection can reach any worker. Give each worker its own QUIC port',
 };
 
+type Protocol = keyof typeof CONSEQUENCES;
+type Sharing = 'shares' | 'may share' | undefined;
+
 export class SharedPortDetector {
   readonly #logger: Logger;
-  readonly #checksTcp: boolean;
+  readonly #isLoneWorker: boolean;
   readonly #claims = new Map<string, Server>();
   #isClosed = false;
 
   /** Brokers with peers may share a TCP port, because a client can connect to any of them. */
   constructor(logger: Logger, { hasPeers }: { readonly hasPeers: boolean }) {
     this.#logger = logger;
-    this.#checksTcp = cluster.isWorker && !hasPeers;
+    this.#isLoneWorker = cluster.isWorker && !hasPeers;
   }
 
-  checkListener(listener: Listener): void {
-    if (listener.kind === 'quic' && cluster.isWorker) this.#claim('udp', listener);
-    else if (this.#checksTcp) this.#claim('tcp', listener);
+  /** Errors: ADDRESS_IN_USE if a broker without peers shares a QUIC port. */
+  async checkQuic(listener: Listener): Promise<void> {
+    if (!cluster.isWorker) return;
+    const sharing = await this.#claim('udp', listener);
+    if (sharing === 'shares' && this.#isLoneWorker) throw bindError(listener, { code: 'EADDRINUSE' });
+    this.#warn('udp', listener, sharing);
   }
 
   /** Checks a server of the application, from which a client has arrived. */
   checkServer(server: Pick<Server, 'address'> | undefined): void {
-    const bound = this.#checksTcp ? server?.address() : undefined;
-    if (bound && typeof bound === 'object') this.#claim('tcp', { host: bound.address, port: bound.port });
+    const bound = this.#isLoneWorker ? server?.address() : undefined;
+    if (!bound || typeof bound !== 'object') return;
+    const address = { host: bound.address, port: bound.port };
+    void this.#claim('tcp', address).then((sharing) => this.#warn('tcp', address, sharing));
   }
 
   close(): void {
@@ -48,19 +57,25 @@ export class SharedPortDetector {
     for (const claim of this.#claims.values()) claim.close();
   }
 
-  #claim(protocol: keyof typeof CONSEQUENCES, { host, port }: Address): void {
-    const address = addressOf({ address: host, port });
-    const name = `robustmq-${process.ppid}-${protocol}-${address}`;
-    if (this.#isClosed || this.#claims.has(name) || this.#claims.size >= PORTS_MAX) return;
-    const warn = (shares: string): void =>
-      this.#logger.warn(
-        `this broker ${shares} ${address} with other workers of node:cluster or pm2. ${CONSEQUENCES[protocol]}`,
-      );
+  /** Resolves with undefined if the port is not shared, or has been checked before. */
+  async #claim(protocol: Protocol, { host, port }: Address): Promise<Sharing> {
+    const name = `robustmq-${process.ppid}-${protocol}-${addressOf({ address: host, port })}`;
+    if (this.#isClosed || this.#claims.has(name) || this.#claims.size >= PORTS_MAX) return undefined;
     const claim = createServer((socket) => socket.destroy()).unref();
-    claim.on('error', ({ code }: NodeJS.ErrnoException) => warn(code === 'EADDRINUSE' ? 'shares' : 'may share'));
     this.#claims.set(name, claim);
     const namespace = NAMESPACES[process.platform];
-    if (namespace === undefined) warn('may share');
-    else claim.listen({ path: namespace + name, exclusive: true });
+    if (namespace === undefined) return 'may share';
+    return await new Promise((resolve) => {
+      claim.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRINUSE' ? 'shares' : 'may share'));
+      claim.listen({ path: namespace + name, exclusive: true }, () => resolve(undefined));
+    });
+  }
+
+  #warn(protocol: Protocol, { host, port }: Address, sharing: Sharing): void {
+    if (sharing === undefined) return;
+    const address = addressOf({ address: host, port });
+    this.#logger.warn(
+      `this broker ${sharing} ${address} with other workers of node:cluster or pm2. ${CONSEQUENCES[protocol]}`,
+    );
   }
 }

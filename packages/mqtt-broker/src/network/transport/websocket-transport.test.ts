@@ -23,7 +23,6 @@ function openTransport({ mayBeProxied } = { mayBeProxied: true }) {
     peer: { address: '127.0.0.1', port: 1, scope: 'loopback' },
     mayBeProxied,
     stream: new PassThrough(),
-    isOwnSocket: false,
     clock,
     unauthenticatedBytesMax: 1000,
     onTooLarge: () => {},

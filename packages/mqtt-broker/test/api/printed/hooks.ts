@@ -1,8 +1,10 @@
 import type { BrokerHooks } from '@robustmq/mqtt-broker';
 
 export const hooks: BrokerHooks = {
-  onConnect: ({ username }, { userProperties }) =>
-    username === undefined && !userProperties.some(([name]) => name === 'invitation') ? 'deny' : 'allow',
+  onConnect: ({ username }, { will, userProperties }) => {
+    if (will !== undefined) return 'deny'; // a will would bypass onPublish
+    return username === undefined && !userProperties.some(([name]) => name === 'invitation') ? 'deny' : 'allow';
+  },
   onPublish: async (message, { clientId }) => {
     if (message.payload.length === 0) return 'deny';
     return { properties: { ...message.properties, userProperties: [['from', clientId]] } };
