@@ -49,6 +49,15 @@ export class ConfiguredServer implements AsyncDisposable {
     return server;
   }
 
+  /** Returns a server that has not started yet. */
+  static async restoredFrom(backups: string): Promise<ConfiguredServer> {
+    const server = new ConfiguredServer();
+    server.write({});
+    const { outcome, text } = await server.run(`restore --from ${backups}`);
+    assert(outcome === 0, text);
+    return server;
+  }
+
   get node(): Node {
     assert(this.#node !== undefined, 'the server has started');
     return this.#node;
@@ -127,7 +136,7 @@ export class ConfiguredServer implements AsyncDisposable {
   }
 
   open(): TestClient {
-    const link = memoryLink({ later: queueMicrotask });
+    const link = memoryLink({ later: queueMicrotask, peer: { address: '127.0.0.1', port: 1, scope: 'loopback' } });
     runningBroker(this.node)?.accept(link.transport);
     return new TestClient(link, 5);
   }

@@ -735,6 +735,11 @@ export class RunningBroker implements Broker {
     return [...this.#listeners.flatMap(({ files }) => files ?? []), ...(this.#access.files ?? [])];
   }
 
+  /** Whether a login exists, other than in `hooks`. By default, anonymous clients are then refused. */
+  get hasLogins(): boolean {
+    return this.#access.hasLogins || this.#aedes?.hasHandler('authenticate') === true;
+  }
+
   /** The cause and remedy for each failing or overloaded service: the JWKS URL, the HTTP services, and the metadata. */
   get accessProblems(): readonly string[] {
     return this.#access

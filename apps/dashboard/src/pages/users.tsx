@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { Confirm } from '../components/confirm-button.js';
+import { Confirm, deletesData } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { ErrorText } from '../components/error-text.js';
+import { ErrorText, Warnings } from '../components/error-text.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { Preview, Role, User, UserList } from '../data/api-types.js';
@@ -24,8 +24,13 @@ const USER_ROLES = ['none', ...ROLES] as const;
 
 export function Users(): JSX.Element {
   const { data, error, refetch } = useWholeList<UserList>('/users');
-  const add = (form: FormData): Promise<string> => {
+  const [firstLogin, setFirstLogin] = useState<Preview>();
+  const add = async (form: FormData): Promise<string | undefined> => {
     const user = { username: fieldValue(form, 'name'), password: form.get('password'), role: form.get('role') };
+    // The first user ends anonymous access, so the operator sees the affected clients first.
+    const preview = data?.items.length === 0 && !firstLogin ? await dryRun('POST', '/users', user) : undefined;
+    setFirstLogin(preview && deletesData(preview) ? preview : undefined);
+    if (preview && deletesData(preview)) return undefined;
     return change('POST', '/users', user).finally(refetch);
   };
   const columns: Column<User>[] = [
@@ -41,7 +46,8 @@ export function Users(): JSX.Element {
       {data?.items.length === 0 && <p class="dim">No users yet.</p>}
       <section>
         <h2>Add a user</h2>
-        <ChangeForm verb="Save" act={add}>
+        <Warnings warnings={firstLogin?.warnings} />
+        <ChangeForm verb={firstLogin ? 'Save and disconnect them' : 'Save'} act={add}>
           <Input label="Name" name="name" autocomplete="off" required />
           <PasswordField />
           <RoleField roles={USER_ROLES} initial="none" />

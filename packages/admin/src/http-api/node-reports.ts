@@ -116,7 +116,7 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     ...(serving
       ? {
           messages: describeStorage({ ...config, roles: [...roles] }, await serving.replicas()),
-          clients: describeClients(config),
+          clients: describeClients(config, serving.broker),
         }
       : {}),
   };

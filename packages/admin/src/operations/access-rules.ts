@@ -11,7 +11,7 @@ import {
   describePermissionChanges,
   plural,
 } from '../peer-queries/status-descriptions.js';
-import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
+import { defaultDecision, defaultDecisionWarning, type StoredRules } from './acl-default-warning.js';
 import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation, mqttSettingsOf } from './operation.js';
@@ -37,11 +37,9 @@ export const listRuleSets = defineOperation({
   run: async (page, context) => {
     const { meta } = context;
     const { acl } = await mqttSettingsOf(context);
-    const sets = (await new AccessStore(await meta()).rules()).map((set) => ({
-      name: set.name,
-      rules: [...set.rules],
-    }));
-    const decision = defaultDecision(acl, sets);
+    const store = new AccessStore(await meta());
+    const sets = (await store.rules()).map((set) => ({ name: set.name, rules: [...set.rules] }));
+    const decision = defaultDecision(acl, await storedRulesOf(store));
     return {
       ...pageOf(sets, page, (set) => set.name),
       rulesFromConfigFile: [...acl.rules],
@@ -158,12 +156,17 @@ async function checkRules(set: RuleSet, { meta, cluster }: Context<'cluster'>): 
       );
 }
 
+async function storedRulesOf(store: AccessStore): Promise<StoredRules> {
+  if (await store.hasRules()) return 'some';
+  return (await store.hasHad('rules')) ? 'deleted' : 'never';
+}
+
 /** To be called before the change. */
 async function warningsOf(change: RuleSet, context: Context<'cluster'>): Promise<string[] | undefined> {
   const { acl } = await mqttSettingsOf(context);
   const store = new AccessStore(await context.meta());
-  const before = { name: change.name, rules: (await store.ruleSet(change.name)) ?? [] };
-  const ofDefault = (await store.hasRules(change.name)) ? undefined : defaultDecisionWarning(acl, [before], change);
+  const after = change.rules.length > 0 || (await store.hasRules(change.name)) ? 'some' : 'none';
+  const ofDefault = defaultDecisionWarning(acl, await storedRulesOf(store), after);
   if (change.rules.length === 0) return presentWarnings([ofDefault]);
   const isLarge = (await store.count('rule sets')) > SETS_READ_MAX;
   const [ofBroker] = isLarge ? (await context.cluster.query('rule warnings', change)).answers : [];

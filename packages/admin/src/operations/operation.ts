@@ -104,9 +104,12 @@ export interface Operation<
   preview?(input: z.output<Input>, context: Context<Level>): Promise<Omit<z.output<NoInfer<PreviewOutput>>, 'dryRun'>>;
 }
 
-/** Returns the settings of logins and access rules that are in force. Errors: MetaError. */
-export const mqttSettingsOf = async ({ config, storedConfig }: Services<'metadata'>): Promise<Config['mqtt']> =>
-  ((await storedConfig?.()) ?? config()).mqtt;
+/** Returns the settings that are in force. Errors: MetaError. */
+export const settingsOf = async ({ config, storedConfig }: Services<'metadata'>): Promise<Config> =>
+  (await storedConfig?.()) ?? config();
+
+export const mqttSettingsOf = async (services: Services<'metadata'>): Promise<Config['mqtt']> =>
+  (await settingsOf(services)).mqtt;
 
 export const NO_INPUT = z.strictObject({});
 

@@ -35,11 +35,16 @@ it('warns of a user that the configuration or the password file defines', async 
 });
 
 it.each<[string[], number, RegExp]>([
-  [[], 0, /first user.* mqtt.listeners.tcp.auth.order or mqtt.listeners.ws.auth.order to \[\]/],
+  [[], 0, /^none$/],
+  [
+    ['mqtt.auth.anonymous=loopback'],
+    0,
+    /first user.* mqtt.listeners.tcp.auth.order or mqtt.listeners.ws.auth.order to \[\]/,
+  ],
   [['mqtt.auth.anonymous=nowhere', 'mqtt.listeners.ws.auth.anonymous=everywhere'], 0, /set mqtt.listeners.ws.auth/],
   [['mqtt.auth.anonymous=nowhere'], 0, /^none$/],
-  [['mqtt.listeners.tcp.auth.order=[]', 'mqtt.listeners.ws.bind=off'], 0, /^none$/],
-  [[], 1, /^none$/],
+  [['mqtt.auth.anonymous=loopback', 'mqtt.listeners.tcp.auth.order=[]', 'mqtt.listeners.ws.bind=off'], 0, /^none$/],
+  [['mqtt.auth.anonymous=loopback'], 1, /^none$/],
 ])('the first user has a warning if it ends the acceptance of any name: %j, %i users', async (set, count, warning) => {
   expect((await firstUserWarning(loadConfig({ set }).config.mqtt, { count: async () => count })) ?? 'none').toMatch(
     warning,

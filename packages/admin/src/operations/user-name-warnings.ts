@@ -40,15 +40,15 @@ export async function configuredUserWarning(
 }
 
 /**
- * Returns a warning if a user that is about to be added is the first one. Until then, a client that may be anonymous
- * can send any user name, as many devices do by default.
+ * Returns a warning if a user that is about to be added is the first one, and `anonymous` is set. Until then, a client
+ * that may be anonymous can send any user name, as many devices do by default.
  */
 export async function firstUserWarning(
   { auth, listeners }: Config['mqtt'],
   store: Pick<AccessStore, 'count'>,
 ): Promise<string | undefined> {
   const affected = enabledListeners(listeners).filter(({ auth: own }) => {
-    const { anonymous = auth.anonymous, order = auth.order, password_file: ownUsers } = own;
+    const { anonymous = auth.anonymous ?? 'nowhere', order = auth.order, password_file: ownUsers } = own;
     return anonymous !== 'nowhere' && order.includes('password') && ownUsers === undefined;
   });
   const { users, password_file: file } = auth;

@@ -11,7 +11,13 @@ import type { MetaService } from '@robustmq/meta-raft';
 import { LossStore } from '@robustmq/mqtt-broker/access';
 import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
 import { type Config, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { fillDataDirectory, withCurrentRevision, writeBackupStatus } from '@robustmq/roles';
+import {
+  fillDataDirectory,
+  readStoredState,
+  withCurrentRevision,
+  writeBackupStatus,
+  writeRulesRecord,
+} from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 import { counted } from './backup-output.js';
@@ -20,6 +26,7 @@ import { type BackupShard, type Manifest, successOf } from './manifest.js';
 import { readShard } from './record-file.js';
 import { type RestoredNode, restoreNode } from './restore-node.js';
 import { assertMayRestore } from './separate-cluster.js';
+import { hasAccessRules } from './settings-difference.js';
 import { MessageCounter, type MessageCounts } from './shard-kinds.js';
 
 export interface RestoreBackupDeps {
@@ -73,6 +80,9 @@ export async function restoreBackup(
   const finish = async (meta: MetaService) => {
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
     inEffect = await withCurrentRevision(loaded, meta.client).catch(() => loaded); // the broker reports an unusable one
+    // The metadata of an earlier release has no such record, and the settings may come from another node.
+    if (hasAccessRules(settings) && (await readStoredState(meta.client)).current === undefined)
+      await writeRulesRecord(meta.client, { nodeId: config.node_id, record: { hasRules: true } });
     await pauseSessions({ meta: meta.client, sessions }, backup.pause);
     const why = `a possible loss: the restored backup may lack the messages and changes since ${new Date(manifest.createdMs).toISOString()}`;
     const recording = new LossStore(meta.client, clock).recording({ kind: 'metadata', atMs: nowMs, why });

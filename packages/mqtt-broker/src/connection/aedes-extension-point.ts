@@ -17,6 +17,7 @@ export interface AuthenticatedIdentity {
   readonly expiresAtMs?: number | undefined;
   /** @internal See Authentication. */
   readonly keyId?: string | undefined;
+  readonly untilFirstLogin?: boolean | undefined;
   /** @internal See ClientIdentity. */
   readonly loginPermissions?: string | undefined;
 }

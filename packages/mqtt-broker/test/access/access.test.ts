@@ -471,7 +471,7 @@ describe('Users in the metadata', () => {
     expect(await store.removeUser('ann')).toBe('removed');
     expect(await store.removeUser('ann')).toBe('unknown');
     await broker.idle();
-    expect(await connect('ann', 'secret')).toBe(ReasonCode.notAuthorized);
+    expect(await connect('ann', 'secret')).toBe(ReasonCode.badUserNameOrPassword);
     for (const [name, password] of [
       ['', 'x'],
       ['a\n', 'x'],

@@ -59,7 +59,7 @@ it.each([
 
 it('preConnect sees the name as it was sent, and an authenticate handler keeps naming its clients', async () => {
   const seen: unknown[] = [];
-  await using test = await start();
+  await using test = await start({ auth: { sessionTakeover: 'any' } });
   test.broker.aedes.preConnect = (_client, { username }, done) => {
     seen.push(username);
     done(null, true);

@@ -53,7 +53,7 @@ it('each listener applies its own anonymous policy, users and methods', async ()
 
 it('an empty user name counts as none', async () => {
   await using broker = await start({
-    auth: { passwordFile: files.staff },
+    auth: { anonymous: 'loopback', passwordFile: files.staff },
     listeners: [
       { kind: 'tcp', port: 0 },
       { kind: 'tcp', port: 0, auth: { anonymous: 'nowhere' } },

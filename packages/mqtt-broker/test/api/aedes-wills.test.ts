@@ -7,10 +7,14 @@ import { systemClock as clock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { IClientOptions } from 'mqtt';
 import type { Aedes, AedesOptions } from '../../src/aedes.js';
-import { connect, open, start } from '../support/aedes-fixture.js';
+import { connect, open, start as startAedes } from '../support/aedes-fixture.js';
 import { nextEvent } from '../support/next-event.js';
 
 type Handler = NonNullable<AedesOptions['authorizePublish']>;
+
+/** The tests end a session by connecting as another tenant. */
+const start: typeof startAedes = (options) =>
+  startAedes({ ...options, auth: { ...options?.auth, sessionTakeover: 'any' } });
 
 const WILL = { topic: 'door', payload: Buffer.from('off'), qos: 1 } as const;
 const DEVICE: IClientOptions = { clientId: 'device', username: 'north', will: WILL };

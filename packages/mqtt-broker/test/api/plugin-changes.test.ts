@@ -35,7 +35,7 @@ describe('a client', () => {
   });
 
   it('loses its session if authenticate assigns clean', async () => {
-    await using broker = await start([authenticating({ clean: true })]);
+    await using broker = await start([authenticating({ clean: true })], { auth: { anonymous: 'loopback' } });
     await (await broker.connect(PERSISTENT)).subscribe('t');
     expect((await broker.connect(PERSISTENT)).connack.sessionPresent).toBe(false);
   });

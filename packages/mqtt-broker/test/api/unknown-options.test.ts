@@ -175,7 +175,7 @@ it('Aedes admits remote anonymous clients only where there is no login', () => {
   expect(anonymous({ auth: { users: {}, anonymous: 'everywhere' } })).toEqual(['everywhere']);
   expect(anonymous({ listeners: [{ auth: { passwordFile: 'users' } }, {}] })).toEqual([
     'everywhere',
-    'loopback',
+    'nowhere',
     undefined,
   ]);
 });

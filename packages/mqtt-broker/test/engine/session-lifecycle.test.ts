@@ -183,7 +183,7 @@ describe('A session', () => {
     ['another user', login('x', 'bob')],
     ['an anonymous client', durable('x')],
   ])('that belongs to a user cannot be resumed by %s', async (_, intruder) => {
-    await start({ hooks: { authenticators: [believer] } });
+    await start({ auth: { anonymous: 'loopback', sessionTakeover: 'any' }, hooks: { authenticators: [believer] } });
     const ann = await broker.connect(login('x', 'ann'));
     await ann.subscribe('private', { qos: 1 });
     ann.link.cut();

@@ -21,7 +21,11 @@ it.each([
     return { kind: 'unknown' } as const;
   };
   const listeners = [{ kind, host: listensAt, port: 0 }] as const;
-  const broker = await createBroker({ logger: {}, listeners, hooks: { authenticators: [{ authenticate }] } });
+  const broker = await createBroker({
+    logger: {},
+    listeners,
+    hooks: { authenticators: [{ authenticate, hasNoUsers: true }] },
+  });
   const port = broker.addresses[0]?.port;
   const hosts = hasIPv6 ? ['127.0.0.1', '[::1]', '[::ffff:127.0.0.1]'] : ['127.0.0.1'];
   for (const host of hosts) {

@@ -32,7 +32,7 @@ async function open(options: BrokerOptions & { readonly logger?: Logger }) {
     logger: {},
     storage: new MemoryShardStorage({ clock: systemClock }),
     meta: createMemoryMeta(),
-    hooks: { authenticators: [{ authenticate }] },
+    hooks: { authenticators: [{ authenticate, hasNoUsers: true }] },
     ...options,
   });
   return { broker, seen, [Symbol.asyncDispose]: () => broker.close() };

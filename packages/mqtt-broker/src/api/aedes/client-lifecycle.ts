@@ -101,7 +101,8 @@ export class ClientLifecycle implements TrackedClient {
     if (proved !== undefined) return { kind: 'accepted', ...proved };
     const client = this.#client;
     const handler: Authenticator = {
-      hasNoUsers: true, // an unverified client is treated as if there were no handler
+      hasNoUsers: true, // an unverified client is treated like an anonymous one
+      isLogin: client.broker.hasHandler('authenticate'),
       authenticate: async ({ username }) => {
         const answer = await this.#callAuthenticate(connect);
         if (answer !== true) return this.#refuseBy('authenticate', answer, 'refused by the authenticate handler');

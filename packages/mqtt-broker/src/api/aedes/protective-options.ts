@@ -74,7 +74,7 @@ export function withAnonymousDefault({ auth, listeners }: AccessOptions): Access
   return {
     ...opened,
     listeners: listeners.map((one) =>
-      hasLogin(one?.auth) ? { ...one, auth: { ...one.auth, anonymous: one.auth.anonymous ?? 'loopback' } } : one,
+      hasLogin(one?.auth) ? { ...one, auth: { ...one.auth, anonymous: one.auth.anonymous ?? 'nowhere' } } : one,
     ),
   };
 }

@@ -29,6 +29,8 @@ import { isRetryable } from '../../rpc-clients/retry-until-ready.js';
 import { withMetadata } from '../../rpc-clients/with-metadata-client.js';
 import { isError } from '../../settings/findings.js';
 import { overrideWarning } from '../../settings/node-settings.js';
+import { readActiveSettings } from '../../settings/stored-settings.js';
+import { assertKeepsRules, readRulesRecord } from '../../settings/vanished-rules.js';
 import { explainUnreachable } from '../meta/meta-role.js';
 import { checkRedis, withSetting } from '../storage/open-storages.js';
 import { filesInUrl, warningLogger } from './configuration-warnings.js';
@@ -122,7 +124,7 @@ export async function checkConfig(
     for (const warning of [...warnings, overrideWarning(loaded, stored.config), ...(await storedRuleWarnings(stored))])
       if (warning !== undefined) print(`warning: ${warning}`);
   }
-  const refusal = await refusalByPeers(loaded);
+  const refusal = await refusalAtRestart(stored, loaded);
   if (refusal !== undefined) problems.push(refusal);
   const [firstProblem] = problems;
   if (firstProblem === undefined) return;
@@ -136,13 +138,18 @@ export async function brokerProblems({ app, loaded }: Pick<ConfigCheck, 'app' | 
 }
 
 /** A package upgrade must not stop a node that could not return. Without the metadata, the next start decides. */
-async function refusalByPeers(loaded: LoadedConfig): Promise<string | undefined> {
-  const { data_path: dataPath, node_id: nodeId } = loaded.config;
+async function refusalAtRestart(loaded: LoadedConfig, own: LoadedConfig): Promise<string | undefined> {
+  const { data_path: dataPath, node_id: nodeId, roles } = loaded.config;
   try {
     if ((await readRunningServer(dataPath)) === undefined) return undefined;
-    return await withMetadata(await withRunningAddresses(loaded), (meta) => whyNoRollingUpgrade(nodeId, meta));
-  } catch {
-    return undefined;
+    return await withMetadata(await withRunningAddresses(loaded), async (meta) => {
+      const revision = (await readActiveSettings(meta)).current?.revision;
+      if (roles.includes('broker'))
+        await assertKeepsRules(await readRulesRecord(meta, nodeId), { loaded, own, revision }, meta);
+      return await whyNoRollingUpgrade(nodeId, meta);
+    });
+  } catch (error) {
+    return error instanceof RuntimeError && error.code === 'CONFIG_INVALID' ? error.message : undefined;
   }
 }
 

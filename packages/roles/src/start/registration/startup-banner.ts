@@ -20,6 +20,7 @@ import { type Row, rows } from '../../terminal/text-table.js';
 interface ListeningNode extends Pick<Node, 'app' | 'config'> {
   readonly addresses: ReadonlyMap<string, string>;
   readonly directLinkAddress?: string | undefined;
+  readonly broker?: { readonly hasLogins: boolean } | undefined;
 }
 
 export const listeningNode = (node: Pick<Node, 'app' | 'config' | 'addresses' | 'facts'>): ListeningNode => ({
@@ -27,6 +28,7 @@ export const listeningNode = (node: Pick<Node, 'app' | 'config' | 'addresses' | 
   config: node.config,
   addresses: addressesOf(node),
   directLinkAddress: node.facts.brokerInstance?.directLinkAddress,
+  broker: node.facts.brokerInstance?.serving?.broker,
 });
 
 export interface ShownNode extends ListeningNode, Pick<Node, 'loaded'> {
@@ -70,7 +72,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   const rules = config.storage.rules.filter((rule) => rule.includes(' '));
   if (rules.length > 0) lines.push(`storage rules for specific topics (storage.rules): ${rules.join(', ')}`);
   const addUser = addUserCommand(node);
-  lines.push(`authentication: ${describeClients(config)}${addUser === '' ? '' : `: ${addUser}`}`);
+  lines.push(`authentication: ${describeClients(config, node.broker)}${addUser === '' ? '' : `: ${addUser}`}`);
   if (http !== undefined && hasDashboard(node))
     lines.push(`dashboard login URL: ${suggestedCommand(node, 'dashboard')}`);
   const { subscribe, publish } = exampleCommands(node);
@@ -116,7 +118,7 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', processes === undefined ? '' : `${processes.length + 1} processes`],
     ['Messages', describeStorage({ ...config, data_path: shortPath(config.data_path) }, replicas)],
-    ['Clients', describeClients(config)],
+    ['Clients', describeClients(config, node.broker)],
     ['Add a user', addUserCommand(node), 'whole'],
     ['Try', subscribe, 'whole'],
     ['', publish, 'whole'],
