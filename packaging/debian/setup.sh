@@ -18,8 +18,8 @@ create_file() {
   sync /etc/robustmq /etc
 }
 
-# The secret keeps other local users from administering the server.
-# A server that has already run gets none, because its scripts may run commands without one.
+# A server that has already run gets no file, because its scripts may run commands without --config. It generates its
+# own secret, which such commands find.
 create_secret() {
   if [ -e "$config" ] && [ -e /var/lib/robustmq/identity.json ]; then return; fi
   [ -e "$secret" ] || od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n' | create_file "$secret"

@@ -35,8 +35,11 @@ export interface ClusterBrokerOptions
    * `meta.join`.
    */
   readonly join?: boolean | undefined;
-  /** The paths of PEM files for mutual TLS between the nodes. Default: no encryption. Settings: `grpc.tls`. */
-  readonly peerTls?: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
+  /**
+   * The paths of PEM files for mutual TLS between the nodes, or false for a cluster without TLS. Default: certificates
+   * derived from `secret`. Settings: `grpc.tls`.
+   */
+  readonly peerTls?: { readonly ca: string; readonly cert: string; readonly key: string } | false | undefined;
   /**
    * How long a startup step may wait without progress, for example for the peers. Default 60,000; minimum 1,000.
    * Setting: `start.deadline`.
@@ -49,8 +52,7 @@ export interface ClusterBrokerOptions
 }
 
 /** The options of a node that gets its id from the cluster. They can be the same on every machine. */
-export interface JoiningBrokerOptions
-  extends Omit<ClusterBrokerOptions, 'nodeId' | 'peers' | 'join' | 'bind' | 'peerTls'> {
+export interface JoiningBrokerOptions extends Omit<ClusterBrokerOptions, 'nodeId' | 'peers' | 'join' | 'bind'> {
   /**
    * The nodes that store the metadata, each as host or host:port (default port 1228). They form a cluster once all of
    * them run. Any other node joins it, and an empty node replaces a dead one at its address.
@@ -65,9 +67,4 @@ export interface JoiningBrokerOptions
   readonly bind?: string | undefined;
   /** The host at which the others reach this node. Default: its entry in `join`, or its address towards them. */
   readonly advertiseHost?: string | undefined;
-  /**
-   * The paths of PEM files, or false for a cluster without TLS. Default: certificates derived from `secret`. Settings:
-   * `grpc.tls`.
-   */
-  readonly peerTls?: ClusterBrokerOptions['peerTls'] | false;
 }

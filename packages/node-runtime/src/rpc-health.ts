@@ -1,7 +1,8 @@
 // The standard gRPC health service. Nodes also use its `service` field to ask each other three questions: whether a
 // process is alive, whether a data directory is in use, and whether a starting process conflicts with this one.
+// Commands ask a fourth: where the data directory is, in which they find a generated secret.
 
-import { type ServerWritableStream, status } from '@grpc/grpc-js';
+import { Metadata, type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import {
   type HealthCheckRequest,
@@ -24,6 +25,8 @@ export interface GrpcHealthOptions {
   readonly processId?: string | undefined;
   /** The id of this process's data directory. */
   readonly directoryId?: string | undefined;
+  /** The data directory to reveal to callers without a secret. */
+  readonly dataPath?: string | undefined;
   /** Called with the address of a process that is starting on a copy of this data directory. */
   readonly onCopy?: (caller: string) => void;
   /** Called when a starting process introduces itself. */
@@ -36,6 +39,10 @@ export interface Newcomer {
   readonly nodeId: number;
   readonly processId: string;
 }
+
+/** The service name that asks for the data directory, and the trailer of the response that has it. */
+export const DATA_PATH_QUESTION = 'data-path';
+export const DATA_PATH_KEY = 'robustmq-data-path-bin';
 
 const DIRECTORY_PREFIX = 'data-directory/';
 
@@ -59,7 +66,7 @@ function newcomerOf(service: string): Newcomer {
 
 /** Implements grpc.health.v1 for the whole server (the empty service name). Individual services are not reported. */
 export function grpcHealth(options: GrpcHealthOptions) {
-  const { health, clock, processId, directoryId, onCopy = () => {}, onNewcomer = () => {} } = options;
+  const { health, clock, processId, directoryId, dataPath, onCopy = () => {}, onNewcomer = () => {} } = options;
   const isFromDirectoryCopy = (service: string): boolean => {
     if (directoryId === undefined || !service.startsWith(`${DIRECTORY_PREFIX}${directoryId}/`)) return false;
     return service !== directoryProbeName(directoryId, processId ?? '');
@@ -75,6 +82,11 @@ export function grpcHealth(options: GrpcHealthOptions) {
       if (call.request.service.startsWith(NEWCOMER_PREFIX)) {
         onNewcomer(newcomerOf(call.request.service), call.getPeer());
         return callback(null, { status: ServingStatus.SERVING });
+      }
+      if (call.request.service === DATA_PATH_QUESTION && dataPath !== undefined) {
+        const trailers = new Metadata();
+        trailers.set(DATA_PATH_KEY, Buffer.from(dataPath));
+        return callback(null, { status: ServingStatus.SERVING }, trailers);
       }
       if (call.request.service !== '') return callback({ code: status.NOT_FOUND, details: UNKNOWN_SERVICE });
       servingStatus(health).then((state) => callback(null, { status: state }), callback);

@@ -41,18 +41,22 @@ export const SAMPLE_SECRET = 'replace-this-with-a-long-random-text';
 let lastDerived: { readonly inputs: string; readonly pem: Promise<Pem> } | undefined;
 
 /** The node presents a certificate of the first secret, and trusts those of all. */
-export function deriveCertificates(clusterName: string, secrets: readonly [string, ...string[]]): Promise<Pem> {
-  const inputs = JSON.stringify([clusterName, secrets]);
-  if (lastDerived?.inputs !== inputs) lastDerived = { inputs, pem: derive(clusterName, secrets) };
+export function deriveCertificates(
+  clusterName: string,
+  secrets: readonly [string, ...string[]],
+  name = 'RobustMQ node',
+): Promise<Pem> {
+  const inputs = JSON.stringify([clusterName, secrets, name]);
+  if (lastDerived?.inputs !== inputs) lastDerived = { inputs, pem: derive(clusterName, secrets, name) };
   return lastDerived.pem;
 }
 
-async function derive(clusterName: string, secrets: readonly [string, ...string[]]): Promise<Pem> {
+async function derive(clusterName: string, secrets: readonly [string, ...string[]], name: string): Promise<Pem> {
   const own = await authorityOf(secrets[0], clusterName);
   const others = await Promise.all(secrets.slice(1).map((secret) => authorityOf(secret, clusterName)));
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   return {
-    cert: Buffer.from(certificate({ name: 'RobustMQ node', privateKey }, own)),
+    cert: Buffer.from(certificate({ name, privateKey }, own)),
     key: Buffer.from(privateKey.export({ type: 'pkcs8', format: 'pem' })),
     ca: Buffer.from([own, ...others].map((authority) => certificate(authority, authority)).join('')),
   };

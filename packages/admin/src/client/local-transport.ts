@@ -13,6 +13,7 @@ import {
   isRunningWithoutHttp,
   NO_SERVER_ADVICE,
   type ServerStatus,
+  withAccessTo,
   withMetadata,
   withRunningAddresses,
 } from '@robustmq/roles';
@@ -98,13 +99,13 @@ const unsupported = (address: string): string =>
 type Ask = (request: CommandRequest, timeoutMs: number) => Promise<object>;
 
 async function connect(loaded: LoadedConfig): Promise<Ask> {
-  const { grpc } = loaded.config;
-  const address = await grpcAddress(loaded).then(formatAddress, (error: unknown) => {
+  const target = await grpcAddress(loaded).catch((error: unknown) => {
     throw error instanceof RuntimeError ? new NotDelivered(error.code, error.message) : error;
   });
+  const address = formatAddress(target);
   const { NodeCalls } = await import('@robustmq/node-runtime/rpc-nodes');
-  const { loadClusterTls } = await import('@robustmq/node-runtime/tls');
-  const calls = new NodeCalls({ secret: grpc.secret, credentials: (await loadClusterTls(loaded.config))?.client });
+  const { loadPeerAccess } = await import('@robustmq/node-runtime/tls');
+  const calls = new NodeCalls(await loadPeerAccess(await withAccessTo(target, loaded)));
   return async (input, timeoutMs) => {
     const response = (await calls.ask(address, { question: 'command', input, timeoutMs }).catch((error: unknown) => {
       const why = errorMessage(error);

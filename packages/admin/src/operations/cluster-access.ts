@@ -1,14 +1,13 @@
 // Gives operations access to the other nodes.
 
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
-import { loadClusterTls } from '@robustmq/node-runtime/tls';
+import { loadPeerAccess } from '@robustmq/node-runtime/tls';
 import type { ClusterAccess } from '@robustmq/roles';
 import { membershipWithLeader } from './membership.js';
 import type { Services } from './operation.js';
 
 export async function nodeCalls({ config }: Services<'metadata'>): Promise<NodeCalls> {
-  const { secret } = config().grpc;
-  return new NodeCalls({ secret, credentials: (await loadClusterTls(config()))?.client });
+  return new NodeCalls(await loadPeerAccess(config()));
 }
 
 export async function clusterAccess(services: Services<'metadata'>): Promise<ClusterAccess> {

@@ -9,7 +9,7 @@ import {
   MetaError,
   removeMember,
 } from '@robustmq/meta-raft/client';
-import { loadClusterTls } from '@robustmq/node-runtime/tls';
+import { loadPeerAccess } from '@robustmq/node-runtime/tls';
 import { knownMetaEndpoints } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
@@ -31,10 +31,9 @@ export interface Membership {
 
 /** Errors: CONFLICT with an external etcd; UNAVAILABLE if no member responds. */
 export async function readMembership({ config, clock }: Services<'metadata'>): Promise<Membership> {
-  const { meta, grpc } = config();
+  const { meta } = config();
   if (meta.backend === 'etcd') throw conflict(IN_ETCD);
-  const { secret } = grpc;
-  const credentials = (await loadClusterTls(config()))?.client;
+  const { secret, credentials } = await loadPeerAccess(config());
   const endpoints = await knownMetaEndpoints(config());
   const query = { endpoints, groups: meta.groups, secret, credentials };
   const status = await fetchMembership(query, { clock }).catch((error: unknown) => {

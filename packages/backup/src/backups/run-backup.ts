@@ -7,7 +7,7 @@ import { JOURNAL_KEYS, RemoteShardStorage } from '@robustmq/journal-engine/clien
 import { snapshotChanges } from '@robustmq/meta-raft';
 import { fetchSnapshot, type MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, type LoadedConfig, listNodes, printConfig, RuntimeError } from '@robustmq/node-runtime';
-import { loadClusterTls } from '@robustmq/node-runtime/tls';
+import { loadPeerAccess } from '@robustmq/node-runtime/tls';
 import { BACKUP_KEYS, JournalNodeCache, knownMetaEndpoints, withCurrentRevision } from '@robustmq/roles';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
@@ -176,7 +176,7 @@ function resultOf(
 }
 
 async function openJournal(meta: MetaClient, config: Config): Promise<RemoteShardStorage> {
-  const { cluster_name: clusterName, grpc } = config;
+  const { cluster_name: clusterName } = config;
   // This command may run without the server's settings, so storage.type is not reliable. Check the metadata for journal
   // shards instead.
   const { count } = await meta.range({ prefix: `${JOURNAL_KEYS.shards}mqtt/` }, { limit: 1 });
@@ -186,17 +186,15 @@ async function openJournal(meta: MetaClient, config: Config): Promise<RemoteShar
       'the journal of this cluster has no shards: no broker has started yet, or storage.type is not journal (docs/backup.md)',
     );
   const nodes = new JournalNodeCache(meta, clock, 'alive');
-  const credentials = (await loadClusterTls(config))?.client;
   return await RemoteShardStorage.open(
-    { clusterName, secret: grpc.secret, credentials, ...READ_OPTIONS },
+    { clusterName, ...(await loadPeerAccess(config)), ...READ_OPTIONS },
     { clock, meta, findNodes: () => nodes.find() },
   );
 }
 
 /** Tries the registered metadata nodes before the configured ones, which may be down. */
 async function* snapshotFromAnyNode(meta: MetaClient, config: Config): AsyncGenerator<Buffer> {
-  const { secret } = config.grpc;
-  const credentials = (await loadClusterTls(config))?.client;
+  const { secret, credentials } = await loadPeerAccess(config);
   const nodes = (await listNodes(meta)).filter(({ roles }) => roles.includes('meta'));
   const registered = nodes.flatMap(({ addresses }) => addresses['grpc'] ?? []);
   let failure: unknown;

@@ -27,7 +27,7 @@ import {
   RuntimeError,
 } from '@robustmq/node-runtime';
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
-import { loadClusterTls } from '@robustmq/node-runtime/tls';
+import { loadPeerAccess } from '@robustmq/node-runtime/tls';
 import {
   applyRecovery,
   askStanding,
@@ -370,18 +370,17 @@ async function alreadyRecoveredNodes(
   { clusterId, lost }: RepairPlan,
   addresses: ReadonlyMap<number, string>,
 ): Promise<readonly number[]> {
-  const tls = await loadClusterTls(config);
+  const access = await loadPeerAccess(config);
   const members = [...addresses].filter(([node]) => lost.includes(node)); // other nodes may have no metadata
   const request = members.map(async ([node, address]) => {
-    const peer = { address, secret: config.grpc.secret, credentials: tls?.client };
-    const id = await fetchClusterId(peer, { clock: systemClock });
+    const id = await fetchClusterId({ address, ...access }, { clock: systemClock });
     return id === undefined || id === clusterId ? [] : [node];
   });
   return (await Promise.all(request)).flat();
 }
 
 async function wipedNodes(config: Config, addresses: ReadonlyMap<number, string>): Promise<readonly number[]> {
-  const calls = new NodeCalls({ secret: config.grpc.secret, credentials: (await loadClusterTls(config))?.client });
+  const calls = new NodeCalls(await loadPeerAccess(config));
   const request = [...addresses].map(async ([node, address]) =>
     (await askStanding(calls, address)).standing?.state === 'empty' ? [node] : [],
   );

@@ -38,5 +38,5 @@ export function requireSecret(
 }
 
 const MISSING =
-  "the shared secret is missing: set the same grpc.secret on the calling node, or run the command with the server's --config or ROBUSTMQ_GRPC__SECRET";
+  "the shared secret is missing: set the same grpc.secret on the calling node, or run the command as the server's user, or with the server's --config or ROBUSTMQ_GRPC__SECRET";
 const WRONG = 'the shared secret is wrong: grpc.secret must be the same on every node';

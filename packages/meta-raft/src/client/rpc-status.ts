@@ -102,9 +102,9 @@ export type Backend = keyof typeof ADVICE;
 const ADVICE = {
   nodes: {
     certificate:
-      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca; a node is called at its advertise_host), or with join the same grpc.secret and cluster_name; with the meta-raft or journal-engine library, check the tls, secret and clusterName options",
-    tls: 'only one side uses grpc.tls; to join a cluster without TLS, set grpc.tls.from_secret = false; with the meta-raft or journal-engine library, pass the tls option to every node and client, or to none',
-    refusal: "it refuses this side's certificate (with join: its grpc.secret), or ",
+      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca; a node is called at its advertise_host), or else the same grpc.secret and cluster_name; with the meta-raft or journal-engine library, check the tls, secret and clusterName options",
+    tls: 'only one side uses grpc.tls; to upgrade, join or call a cluster without TLS, set grpc.tls.from_secret = false; with the meta-raft or journal-engine library, pass the tls option to every node and client, or to none',
+    refusal: "it refuses this side's certificate (or its grpc.secret), or ",
     login: 'Give the shared secret the cluster was started with.',
     majority: 'Is a majority of the nodes running?',
     address:

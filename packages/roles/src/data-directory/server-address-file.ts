@@ -4,6 +4,7 @@
 // The file is one JSON object:
 //   pid        the process id; the file is valid only while that process holds the lock
 //   addresses  host:port or [host]:port by service: http, grpc, mqtt, tls, ws, wss, quic
+//   access     the clusterName, and hasDerivedTls: whether gRPC uses grpc.tls.from_secret; absent up to 0.14.0
 //   stopMsMax  the server's shutdown.deadline_ms; absent in earlier versions
 //   isStopping true once shutdown was requested; absent in earlier versions
 //   isEmbedded true for a node inside an application; otherwise absent
@@ -26,6 +27,8 @@ export const EMBEDDED_ADVICE =
 export interface RunningServer {
   readonly pid: number;
   readonly addresses: Readonly<Record<string, string>>;
+  /** What a command must know, besides the secret, to call the gRPC port. */
+  readonly access?: { readonly clusterName: string; readonly hasDerivedTls: boolean };
   /** The deadline of a graceful shutdown. */
   readonly stopMsMax?: number;
   /** True once shutdown was requested. A second signal would terminate the server immediately. */
@@ -60,6 +63,10 @@ export async function writeServerFile(
   const server: RunningServer = {
     pid: process.pid,
     addresses: Object.fromEntries(addresses),
+    access: {
+      clusterName: config.cluster_name,
+      hasDerivedTls: config.grpc.tls.from_secret === true && config.grpc.tls.ca === undefined,
+    },
     stopMsMax: config.shutdown.deadline_ms,
     isStopping: context.stopSignal.aborted,
     ...(isEmbedded && { isEmbedded }),
@@ -80,10 +87,13 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
   const isWrittenByHolder =
     recorded?.pid === pid && typeof recorded.addresses === 'object' && recorded.addresses !== null;
   if (!isWrittenByHolder) return { pid, addresses: {} };
-  const { addresses, stopMsMax, isStopping, isEmbedded, waitingFor } = recorded;
+  const { addresses, access, stopMsMax, isStopping, isEmbedded, waitingFor } = recorded;
   return {
     pid,
     addresses,
+    ...(typeof access?.clusterName === 'string' && {
+      access: { clusterName: access.clusterName, hasDerivedTls: access.hasDerivedTls === true },
+    }),
     isStopping: isStopping === true,
     ...(isEmbedded === true && { isEmbedded }),
     ...(typeof waitingFor === 'string' && { waitingFor }),

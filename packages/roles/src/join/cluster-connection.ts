@@ -12,14 +12,13 @@ import {
 import { type Address, formatAddress, type LoadedConfig, parseAddress } from '@robustmq/node-runtime';
 import { CredentialMismatch } from '@robustmq/node-runtime/internal';
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
-import type { ClusterTls } from '@robustmq/node-runtime/tls';
+import { type ClusterTls, type PeerAccess, peerAccess } from '@robustmq/node-runtime/tls';
 import { peerAddresses } from '@robustmq/stdx/address-cache';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { removePredecessor } from '../departure/remove-predecessor.js';
 import { assertNoOutdatedNode } from '../node-table/outdated-nodes.js';
-import { type PeerAccess, peerAccess } from '../rpc-clients/create-meta-client.js';
 import type { JoinEnvironment, OwnAddress } from './find-assignment.js';
 import { findOwnAddress, ipv6Advice, localHostTowards } from './own-address.js';
 import type { Answer, Probe } from './probes.js';

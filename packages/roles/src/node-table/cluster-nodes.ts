@@ -3,6 +3,7 @@
 import { type Config, type NodeRecord, RuntimeError } from '@robustmq/node-runtime';
 import { type BrokerOrder, type NodeAnswers, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { RpcTls } from '@robustmq/node-runtime/tls';
+import { peerAccess } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NodeTable } from './node-table.js';
 
@@ -57,7 +58,7 @@ export class ClusterNodes {
     this.local = own && config.node_id;
     this.#localAnswers = own;
     this.#clock = clock;
-    this.#calls = new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client });
+    this.#calls = new NodeCalls(peerAccess(config, tls));
     this.#table = table;
     const configured = [config.node_id, ...config.meta.peers.keys()];
     this.#known = new Map(configured.map((nodeId) => [nodeId, { node: { nodeId, addresses: {} } }]));

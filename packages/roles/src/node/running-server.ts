@@ -36,6 +36,7 @@ import type { NodeState } from '../node-state/node-state.js';
 import type { NodeHosts } from '../node-table/node-hosts.js';
 import type { UnreachableNode } from '../node-table/node-rows.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
+import { withServerAccess } from '../rpc-clients/server-access.js';
 import type { BackupReport } from '../status/backup-monitor.js';
 import type { MetadataStatus, ServingBrokers } from '../status/status-descriptions.js';
 import type { BacklogReport } from './backlog-report.js';
@@ -160,10 +161,32 @@ async function explainUnknownAddress(dataPath: string, server: RunningServer | u
 }
 
 /**
- * Returns the configuration with the gRPC address of the running server. Errors: NO_ANSWER if the server is identified
- * by its directory and is not running.
+ * Returns the configuration with the gRPC address and the credentials of the running server. Errors: NO_ANSWER if the
+ * server is identified by its directory and is not running; ACCESS_DENIED.
  */
 export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config> {
+  const config = await withRunningBind(loaded);
+  return withAccessTo(reachable(config.grpc.bind), { ...loaded, config }, { callsMetadata: true });
+}
+
+/** Returns the configuration with the credentials of the server at a gRPC address. Errors: ACCESS_DENIED. */
+export function withAccessTo(address: Address, loaded: LoadedConfig, { callsMetadata = false } = {}): Promise<Config> {
+  const askStatus = () =>
+    httpAddress(loaded)
+      .then(fetchStatus)
+      .then(
+        ({ cluster, dataPath }) => (cluster === loaded.config.cluster_name ? dataPath : undefined),
+        () => undefined,
+      );
+  return withServerAccess(loaded.config, {
+    address,
+    callsMetadata,
+    isModeGiven: loaded.given.has('grpc.tls.from_secret'),
+    askStatus,
+  });
+}
+
+async function withRunningBind(loaded: LoadedConfig): Promise<Config> {
   const { config } = loaded;
   const { data_path: dataPath, http, meta } = config;
   const server = isNamedByDirectory(loaded, 'grpc.bind') ? await readRunningServer(dataPath) : undefined;

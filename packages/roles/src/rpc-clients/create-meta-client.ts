@@ -3,14 +3,13 @@
 import {
   type ConnectEtcdOptions,
   type ConnectMetaDeps,
-  type ConnectMetaOptions,
   connectEtcd,
   connectMeta,
   type GroupName,
   type MetaClient,
 } from '@robustmq/meta-raft/client';
 import { type Config, formatAddress } from '@robustmq/node-runtime';
-import { type ClusterTls, loadClusterTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
+import { loadPeerAccess, loadTlsFiles } from '@robustmq/node-runtime/tls';
 import { readKnownMembers } from '../data-directory/member-address-cache.js';
 import { reachable } from './bind-to-connect-address.js';
 
@@ -24,18 +23,11 @@ export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group
     {
       endpoints: metaEndpoints(config),
       members: await readKnownMembers(config.data_path),
-      ...peerAccess(config, await loadClusterTls(config)),
+      ...(await loadPeerAccess(config)),
       ...(group === undefined ? {} : { group }),
     },
     deps,
   );
-}
-
-export type PeerAccess = Pick<ConnectMetaOptions, 'secret' | 'credentials'>;
-
-/** Returns the options with which a call authenticates itself to another node. */
-export function peerAccess({ grpc: { secret } }: Config, tls: ClusterTls | undefined): PeerAccess {
-  return { ...(secret !== undefined && { secret }), ...(tls && { credentials: tls.client }) };
 }
 
 /** Returns the configured addresses of the nodes with the meta role, and those that this node has learned since. */

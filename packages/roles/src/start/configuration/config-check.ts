@@ -11,6 +11,7 @@ import {
   type RunContext,
   RuntimeError,
 } from '@robustmq/node-runtime';
+import { secretSource } from '@robustmq/node-runtime/internal';
 import { loadClusterTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -81,7 +82,11 @@ export async function checkConfig(
     if (problem !== undefined) onTlsProblem(`${table}: ${problem}`);
     else if (expiry !== undefined) print(`warning: ${table}: ${expiry}`);
   };
-  await check(() => loadClusterTls(config).then(() => checkTls('grpc.tls')));
+  await check(async () => {
+    if (secretSource(loaded) !== 'settings') return;
+    await loadClusterTls(config);
+    await checkTls('grpc.tls');
+  });
   if (config.http.bind !== 'off') await check(() => checkTls('http.tls'));
   if (meta.backend === 'etcd') {
     const deps = { clock: systemClock, prng: createPrng('check'), logger: nullLogger };

@@ -1,0 +1,99 @@
+// Gives a command the secret and the TLS mode of the server on this machine that it is about to call. Both come from
+// that server's data directory. A command that runs elsewhere asks the port where the directory is. Anyone can listen
+// on a port, so the directory counts only if its running server has that address.
+
+import { stat } from 'node:fs/promises';
+import { type Address, type Config, isLoopback, parseAddress, RuntimeError } from '@robustmq/node-runtime';
+import type { ProbedPort } from '@robustmq/node-runtime/rpc-nodes';
+import { readGeneratedSecret } from '../data-directory/generated-secret.js';
+import { type RunningServer, readRunningServer } from '../data-directory/server-address-file.js';
+import { reachable } from './bind-to-connect-address.js';
+
+export interface FoundServer {
+  readonly dataPath: string;
+  readonly server: RunningServer;
+}
+
+interface Target {
+  /** The gRPC address of the server. */
+  readonly address: Address;
+  /** Whether the command calls the metadata nodes of its settings, to which that server may not belong. */
+  readonly callsMetadata: boolean;
+  /** Whether the settings say if the nodes use TLS, as opposed to the default. */
+  readonly isModeGiven?: boolean;
+  /** Asks a server of the previous release for its data directory, which its gRPC port does not reveal. */
+  readonly askStatus?: () => Promise<string | undefined>;
+}
+
+/** Returns the server on this machine that listens at a gRPC address, if this user can read its directory. */
+export async function findServer(config: Config, address: Address): Promise<FoundServer | undefined> {
+  return (await serverOn(config.data_path, address)) ?? (await serverOn((await locate(address))?.dataPath, address));
+}
+
+/** Returns the settings with which to call the server. Errors: ACCESS_DENIED if it uses TLS, and they lack its secret. */
+export async function withServerAccess(config: Config, target: Target): Promise<Config> {
+  const { address, callsMetadata, isModeGiven, askStatus } = target;
+  const { grpc, meta, join } = config;
+  const listed = [...meta.peers.values(), ...(join ?? [])];
+  const callsOthers =
+    callsMetadata && (meta.backend === 'etcd' || (listed.length > 0 && !listed.some((one) => isSame(one, address))));
+  const named = await serverOn(config.data_path, address);
+  const port = named || callsOthers ? undefined : await locate(address);
+  const found = named ?? (await serverOn(port?.dataPath, address));
+  const { access, addresses } = found?.server ?? {};
+  // A server of the previous release has addresses but no `access`, and may have found the file of a later one.
+  const isEarlier = addresses?.['grpc'] !== undefined && access === undefined;
+  const withTls = (isDerived: boolean): Config => ({
+    ...config,
+    cluster_name: access?.clusterName ?? config.cluster_name,
+    grpc: { ...grpc, tls: { from_secret: isDerived } },
+  });
+
+  const generated = found && !isEarlier ? await readGeneratedSecret(found.dataPath) : undefined;
+  const bind = parseAddress(generated?.address ?? '');
+  if (generated && bind && isSame(bind, address)) {
+    if (callsOthers) return config;
+    const own = withTls(access?.hasDerivedTls ?? port?.usesTls ?? (await locate(address))?.usesTls ?? false);
+    const secrets = { secret: generated.secret, additional_secret: undefined };
+    return { ...own, hasGeneratedSecret: true, grpc: { ...own.grpc, bind, ...secrets } };
+  }
+
+  if (grpc.tls.ca !== undefined || join !== undefined) return config;
+  if (access?.hasDerivedTls ?? port?.usesTls) {
+    if (grpc.secret !== undefined) return withTls(true);
+    throw new RuntimeError(
+      'ACCESS_DENIED',
+      "the shared secret is missing: run the command as the server's user, or with the server's --config or ROBUSTMQ_GRPC__SECRET",
+    );
+  }
+
+  // Plaintext exposes the secret, so only a directory that the user has named or owns can turn TLS off.
+  if (!grpc.tls.from_secret || port?.usesTls) return config;
+  if (named) return access !== undefined || (isEarlier && !isModeGiven) ? withTls(false) : config;
+  const told = isModeGiven ? undefined : await serverOn(await askStatus?.(), address);
+  return told && told.server.access === undefined && (await isOwn(told.dataPath)) ? withTls(false) : config;
+}
+
+async function locate(address: Address): Promise<ProbedPort | undefined> {
+  if (!isLoopback(address.host)) return undefined;
+  const { locateServer } = await import('@robustmq/node-runtime/rpc-nodes');
+  return locateServer(address);
+}
+
+async function serverOn(dataPath: string | undefined, address: Address): Promise<FoundServer | undefined> {
+  const server = dataPath === undefined ? undefined : await readRunningServer(dataPath);
+  if (dataPath === undefined || server === undefined) return undefined;
+  // A server that is starting, or whose disk is full, may have recorded its address only beside its secret.
+  const recorded = parseAddress(server.addresses['grpc'] ?? (await readGeneratedSecret(dataPath))?.address ?? '');
+  return recorded && isSame(reachable(recorded), address) ? { dataPath, server } : undefined;
+}
+
+function isSame(one: Address, other: Address): boolean {
+  const hostOf = ({ host }: Address): string => (host === 'localhost' ? '127.0.0.1' : host);
+  return one.port === other.port && hostOf(one) === hostOf(other);
+}
+
+async function isOwn(dataPath: string): Promise<boolean> {
+  const { uid } = await stat(dataPath);
+  return uid === (process.getuid?.() ?? uid);
+}
