@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { LAUNCHER, setFlags } from './brokers.js';
-import { freePort, isRunning, launch, poll } from './processes.js';
+import { CLUSTER_ACCESS, freePort, isRunning, launch, poll } from './processes.js';
 
 const WAIT = { intervalMs: 200, timeoutMs: 300_000 };
 
@@ -71,7 +71,9 @@ export class ClusterNode {
 
   /** Returns the standard output. */
   async command(args: readonly string[], input = ''): Promise<string> {
-    const running = promisify(execFile)(this.#launcher, [...args, ...this.#flags]);
+    const running = promisify(execFile)(this.#launcher, [...args, ...this.#flags], {
+      env: { ...process.env, ROBUSTMQ_GRPC__SECRET: CLUSTER_ACCESS.secret },
+    });
     running.child.stdin?.end(input);
     return (await running).stdout;
   }

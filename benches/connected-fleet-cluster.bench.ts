@@ -1,7 +1,6 @@
 // Takes three nodes with 30,000 TLS devices through the loss of one node, and then through a rolling upgrade.
 // DETAILS.md describes the load.
 
-import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { at } from '@robustmq/stdx/at';
 import type { ClusterNode } from './cluster-node.js';
@@ -29,9 +28,7 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
   const measure = async () => {
     const { cert, key } = createCertificate(scratch);
     const ports = [await freePort(), await freePort(), await freePort()];
-    const secret = randomBytes(24).toString('hex');
     const servers = await startFleet(3, (i) => [
-      `grpc.secret=${secret}`,
       `mqtt.listeners.tls.bind=127.0.0.1:${ports[i]}`,
       `mqtt.listeners.tls.cert=${cert}`,
       `mqtt.listeners.tls.key=${key}`,

@@ -5,7 +5,7 @@ import { connectMeta } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
 import { expectGrpcLinks } from './broker-links.js';
 import { ClusterNode } from './cluster-node.js';
-import { freePort, stop } from './processes.js';
+import { CLUSTER_ACCESS, freePort, stop } from './processes.js';
 import { concurrently, connectPacket, runClient, subscribePacket } from './raw-clients.js';
 
 const KEYS_PER_TRANSACTION = 120;
@@ -44,6 +44,7 @@ export async function copyDevice(nodes: Fleet, folders: readonly string[], count
   const meta = connectMeta({
     endpoints: nodes.map(({ ports }) => `127.0.0.1:${ports.grpc}`),
     requestTimeoutMs: 60_000,
+    ...CLUSTER_ACCESS,
   });
   const pages = await Promise.all(folders.map((one) => meta.range({ prefix: `mqtt/default/${one}/${deviceOf(0)}` })));
   if (pages.some(({ kvs }) => kvs.length === 0)) throw new Error(`device 0 is not in all of ${folders.join(', ')}`);

@@ -10,7 +10,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk, Wal } from '@robustmq/wal';
 import { RECORD, type Store } from './append-loop.js';
 import { LAUNCHER, setFlags } from './brokers.js';
-import { elapsedMs, freePort, launch, poll, stop } from './processes.js';
+import { CLUSTER_ACCESS, elapsedMs, freePort, launch, poll, stop } from './processes.js';
 
 export interface ReplicatedStore extends Store {
   /** Kills a shard's writer and returns the time to the next acknowledged append. */
@@ -73,9 +73,9 @@ export async function openReplicated(directory: string, shardCount: number): Pro
   });
   for (const port of httpPorts)
     await poll('a journal node', async () => (await fetch(`http://127.0.0.1:${port}/health/ready`)).ok, 50);
-  const meta = connectMeta({ endpoints });
+  const meta = connectMeta({ endpoints, ...CLUSTER_ACCESS });
   const findNodes = async () => endpoints.map((address, i) => ({ node: i + 1, address }));
-  const storage = await RemoteShardStorage.open({ clusterName: 'robustmq' }, { meta, findNodes });
+  const storage = await RemoteShardStorage.open({ clusterName: 'robustmq', ...CLUSTER_ACCESS }, { meta, findNodes });
   const shards = await Promise.all(
     Array.from({ length: shardCount }, (_, n) => storage.createShard(`bench/${n}`, { cleanup: 'keep' })),
   );

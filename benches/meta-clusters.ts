@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import { setFlags } from './brokers.js';
-import { freePort, launch, poll, stop, waitForPort } from './processes.js';
+import { CLUSTER_ACCESS, freePort, launch, poll, stop, waitForPort } from './processes.js';
 
 const MEMBERS = [0, 1, 2] as const;
 const IS_LEADER = /^(meta_raft_leading\{[^}]*\}|etcd_server_is_leader) 1$/m;
@@ -64,7 +64,12 @@ export class MetaCluster {
     const process = launch(command);
     this.#processes[member] = process;
     await waitForPort(process, Number(endpoint.split(':')[1])); // an early client would add its retry delay
-    const client = connectMeta({ endpoints: [endpoint], requestTimeoutMs: 60_000, attemptTimeoutMs: 1000 });
+    const client = connectMeta({
+      endpoints: [endpoint],
+      secret: CLUSTER_ACCESS.secret,
+      requestTimeoutMs: 60_000,
+      attemptTimeoutMs: 1000,
+    });
     try {
       await client.get('ready');
     } finally {
@@ -84,7 +89,14 @@ function ourMembers(directory: string, ports: readonly number[]): Member[] {
   return MEMBERS.map((id) => {
     const endpoint = `127.0.0.1:${ports[id]}`;
     const http = `127.0.0.1:${ports[id + 3]}`;
-    const flags = setFlags([`node_id=${id + 1}`, `grpc.bind=${endpoint}`, `http.bind=${http}`, ...peers]);
+    // Without TLS, like the etcd with which it is compared.
+    const flags = setFlags([
+      `node_id=${id + 1}`,
+      'grpc.tls.from_secret=false',
+      `grpc.bind=${endpoint}`,
+      `http.bind=${http}`,
+      ...peers,
+    ]);
     const launcher = resolve('apps/meta-only/dist/bin/meta-only');
     const command = [launcher, 'start', '--data-path', join(directory, String(id)), ...flags];
     return { endpoint, metrics: `http://${http}/metrics`, command };

@@ -1,6 +1,7 @@
 // Starts, measures and stops child processes. Linux only.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -39,9 +40,16 @@ export function compile(name: string, directory: string): string {
   return program;
 }
 
+/** The secret of the benchmarks' clusters, with which a client reaches them. */
+export const CLUSTER_ACCESS = { secret: randomBytes(32).toString('hex'), tls: 'from-secret' } as const;
+
 /** Starts a process. Its standard error is shown only if it exits with an error. */
 export function launch([program = '', ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): ChildProcess {
-  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], env: { ...process.env, ...env } });
+  const secret = args.some((one) => one.startsWith('meta.peers')) && { ROBUSTMQ_GRPC__SECRET: CLUSTER_ACCESS.secret };
+  const child = spawn(program, args, {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    env: { ...process.env, ...secret, ...env },
+  });
   let output = '';
   child.stderr.on('data', (chunk) => {
     output = (output + chunk).slice(-2000);

@@ -1,6 +1,7 @@
 // Runs three meta-only and two broker-only nodes on this machine, until Ctrl-C.
 
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -45,6 +46,8 @@ async function stop() {
 }
 
 mkdirSync('data', { recursive: true });
+// The nodes need one secret. Commands other than `status` need it too, so set the variable yourself to run them.
+process.env.ROBUSTMQ_GRPC__SECRET ??= randomBytes(32).toString('hex');
 const nodes = NODES.map(start);
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, stop);
 

@@ -48,12 +48,16 @@ read -r -a ports <<<"$(node -e '
     for (const s of servers) s.close();
   });')"
 
+# etcd, whose authentication is off, ignores the user.
+secret=the-secret-of-the-comparison
+
 start_ours() {
   local peers=() i
   for i in 1 2 3; do peers+=(--set "meta.peers.$i=127.0.0.1:${ports[$((i - 1))]}"); done
   for i in 1 2 3; do
     "$root/apps/meta-only/dist/bin/meta-only" start --data-path "$work/data/ours-$i" --set "node_id=$i" "${peers[@]}" \
       --set "grpc.bind=127.0.0.1:${ports[$((i - 1))]}" --set http.bind=127.0.0.1:0 --set log.format=json \
+      --set "grpc.secret=$secret" --set grpc.tls.from_secret=false \
       >"$work/ours-$i.log" 2>&1 &
     pids+=($!)
   done
@@ -88,6 +92,7 @@ start_ours
 start_etcd
 ours="127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
 real="127.0.0.1:${ports[3]},127.0.0.1:${ports[4]},127.0.0.1:${ports[5]}"
+export ETCDCTL_USER="any:$secret"
 wait_for "$ours" ours
 wait_for "$real" etcd
 for each in "${ours//,/ }" "${real//,/ }"; do for endpoint in $each; do wait_for "$endpoint" "$endpoint"; done; done

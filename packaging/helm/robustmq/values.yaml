@@ -1,4 +1,4 @@
-# Lets the cluster assign the node ids. Its nodes then use TLS, a pod that loses its volume is refilled, and with
+# Lets the cluster assign the node ids. A pod that loses its volume is then refilled, and with
 # `split` the brokers are a Deployment. For an installed release, see
 # docs/reference/explicit-ids.md#move-a-release-to-join.
 join:
@@ -24,6 +24,7 @@ existingSecret: ""
 
 # The content of robust-server.toml, as YAML. A change restarts the pods one at a time.
 # Access rules, queues, streams, bridges and retention belong in the stored configuration: see docs/kubernetes.md#values.
+# The chart sets mqtt.auth.anonymous to nowhere and grpc.tls.from_secret to true, unless you set them here.
 settings:
   http:
     open: [health, metrics]

@@ -103,7 +103,6 @@ export class SplitCluster implements AsyncDisposable {
       advertise_host: '127.0.0.1',
       'grpc.bind': this.addressOf(node, 'grpc'),
       'grpc.secret': 'the secret of a cluster under chaos',
-      'grpc.tls.from_secret': 'true',
       'http.bind': this.addressOf(node, 'http'),
       'journal.replication_factor': '3',
       'mqtt.listeners.tcp.bind': this.addressOf(node, 'mqtt'),

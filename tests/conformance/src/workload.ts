@@ -1,6 +1,7 @@
 // The client workload of a chaos run. Each client runs sequential operations on a few keys, and all are recorded.
 // Watches follow from the start, and are occasionally cancelled and resumed.
 
+import { CLUSTER_ACCESS } from '@robustmq/e2e/server-process';
 import { connectMeta, type MetaClient, MetaError, type WatchBatch } from '@robustmq/meta-raft/client';
 import {
   acknowledgedPuts,
@@ -158,6 +159,7 @@ export class Workload {
     const from = at % endpoints.length;
     const client = connectMeta({
       endpoints: [...endpoints.slice(from), ...endpoints.slice(0, from)],
+      ...CLUSTER_ACCESS,
       attemptTimeoutMs: ATTEMPT_MS,
       requestTimeoutMs: REQUEST_MS,
     });

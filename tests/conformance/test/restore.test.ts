@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from '@jest/globals';
-import { runCommand, ServerProcess } from '@robustmq/e2e/server-process';
+import { CLUSTER_ACCESS, PLAINTEXT, runCommand, SECRET, ServerProcess } from '@robustmq/e2e/server-process';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import { MetaCluster } from '../src/meta-cluster.js';
 
@@ -17,7 +17,7 @@ if (!isInstalled) process.stderr.write('skipped: etcdctl is not installed (apt-g
 async function save(endpoint: string, file: string): Promise<string> {
   const { stdout } = await promisify(execFile)(
     'etcdctl',
-    ['--endpoints', endpoint, '--command-timeout=10s', 'snapshot', 'save', file],
+    ['--endpoints', endpoint, `--user=any:${SECRET}`, '--command-timeout=10s', 'snapshot', 'save', file],
     { env: { ...process.env, ETCDCTL_API: '3' }, timeout: 20_000 },
   );
   return stdout;
@@ -28,9 +28,9 @@ async function save(endpoint: string, file: string): Promise<string> {
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 'robustmq-restore-'));
     const file = join(directory, 'snapshot.db');
-    const cluster = await MetaCluster.start({ directory: join(directory, 'old') });
+    const cluster = await MetaCluster.start({ directory: join(directory, 'old'), set: PLAINTEXT });
     try {
-      const client = connectMeta({ endpoints: cluster.endpoints });
+      const client = connectMeta({ endpoints: cluster.endpoints, secret: SECRET });
       for (let i = 0; i < 100; i++) await client.put(`k/${i}`, Buffer.from(`v${i}`));
       await client.close();
       expect(await save(cluster.endpoint(2), file)).toContain(`Snapshot saved at ${file}`);
@@ -48,7 +48,7 @@ async function save(endpoint: string, file: string): Promise<string> {
     const server = new ServerProcess({ app: 'meta-only', dataPath, set: { node_id: '9' } });
     try {
       const { grpc = '' } = await server.ready();
-      const client = connectMeta({ endpoints: [grpc] });
+      const client = connectMeta({ endpoints: [grpc], ...CLUSTER_ACCESS });
       const { kvs } = await client.range({ prefix: 'k/' });
       expect(kvs.map(({ value }) => value.toString()).sort()).toEqual(
         Array.from({ length: 100 }, (_, i) => `v${i}`).sort(),

@@ -13,7 +13,10 @@ const WRONG = 'the secret of some others';
 // [attack 46]
 it('a node and a client are rejected with the wrong secret, and accepted with the right one', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-strangers-'));
-  const cluster = await MetaCluster.start({ directory, set: { 'grpc.secret': SECRET } });
+  const cluster = await MetaCluster.start({
+    directory,
+    set: { 'grpc.secret': SECRET, 'grpc.tls.from_secret': 'false' },
+  });
   const client = connectMeta({ endpoints: cluster.endpoints, secret: SECRET });
   try {
     await client.put('before', Buffer.from('1'));

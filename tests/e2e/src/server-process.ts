@@ -3,10 +3,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
@@ -20,7 +20,8 @@ export interface ServerOptions {
   readonly dataPath?: string;
   /** `--set key=value` for each. */
   readonly set?: Readonly<Record<string, string>>;
-  readonly env?: Readonly<Record<string, string>>;
+  /** Undefined removes a variable that the server would otherwise get. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
   readonly args?: readonly string[];
   readonly cwd?: string;
 }
@@ -46,6 +47,37 @@ const ANY_PORTS = {
   'mqtt.listeners.tcp.bind': '127.0.0.1:0',
   'mqtt.listeners.ws.bind': '127.0.0.1:0',
 };
+
+/** The secret of each cluster whose test sets no credential. A single server generates its own. */
+export const SECRET = 'the secret of the clusters of the tests';
+/** The options with which connectMeta() reaches such a cluster. */
+export const CLUSTER_ACCESS = { secret: SECRET, tls: 'from-secret' } as const;
+/** The upgrade step of a cluster without TLS. It also admits etcdctl and HTTP/2 proxies. */
+export const PLAINTEXT = { 'grpc.tls.from_secret': 'false' } as const;
+
+/** Whether a server of this test file has SECRET, which its commands then get too, as from an operator's shell. */
+let isSecretInUse = false;
+
+function secretFor(kind: 'server' | 'command', args: readonly string[], { app, env = {}, cwd = '' }: ServerOptions) {
+  const name = args.includes('--config') ? args[args.indexOf('--config') + 1] : env['ROBUSTMQ_CONFIG'];
+  const file = name === undefined ? undefined : resolve(cwd, name);
+  const isFile = file !== undefined && statSync(file, { throwIfNoEntry: false })?.isFile();
+  const settings = [
+    ...args,
+    ...Object.entries(env).map((one) => one.join('=')),
+    isFile ? readFileSync(file, 'utf8') : '',
+  ]
+    .join('\n')
+    .replaceAll('__', '.');
+  if (/(grpc\.|^)secret ?=|grpc\.tls\.ca=/im.test(settings)) return {};
+  const hasPeers = app === 'meta-only' || /meta\.peers|backend ?= ?"?etcd|roles=(?!.*broker)/i.test(settings);
+  isSecretInUse ||= kind === 'server' && hasPeers;
+  return (kind === 'server' ? hasPeers : isSecretInUse) ? { ROBUSTMQ_GRPC__SECRET: SECRET } : {};
+}
+
+/** Returns the secret that a running single server has generated. */
+export const generatedSecretOf = (dataPath: string): string =>
+  JSON.parse(readFileSync(join(dataPath, 'grpc-secret.json'), 'utf8')).secret;
 
 /** A Node version whose processes can share a port. .ci/run installs it. */
 export const NODE_24 = join(homedir(), '.cache/robustmq/node-24/node_modules/node/bin/node');
@@ -89,10 +121,16 @@ export class ServerProcess {
     if (options.dataPath !== undefined) args.push('--data-path', options.dataPath);
     // The default data directory is relative to the working directory, so concurrent servers must not share one.
     const cwd = options.cwd ?? mkdtempSync(join(tmpdir(), 'robustmq-cwd-'));
-    this.#child = spawn(launcher, [...args, ...(options.args ?? [])], {
+    args.push(...(options.args ?? []));
+    this.#child = spawn(launcher, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       cwd,
-      env: { ...environmentOf('server', options), ...several.env, ...options.env },
+      env: {
+        ...environmentOf('server', options),
+        ...several.env,
+        ...secretFor('server', args, options),
+        ...options.env,
+      },
     });
     this.exited = once(this.#child, 'close').then(([code, signal]) => {
       if (cwd !== options.cwd) rmSync(cwd, { recursive: true, force: true });
@@ -197,7 +235,7 @@ export async function runCommand(args: readonly string[], options: ServerOptions
   const child = spawn(launcher, args, {
     stdio: ['pipe', 'pipe', 'pipe'],
     cwd: options.cwd ?? repositoryRoot,
-    env: { ...environmentOf('command', options), ...options.env },
+    env: { ...environmentOf('command', options), ...secretFor('command', args, options), ...options.env },
   });
   child.stdin.on('error', () => {}); // it may exit without reading
   child.stdin.end(options.input ?? '');

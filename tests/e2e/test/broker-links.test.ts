@@ -8,12 +8,13 @@ import { cleanUp, connect, received } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE } from '../src/earlier-server.js';
 import { eventually, until } from '../src/eventually.js';
 import { Http2Proxy } from '../src/http2-proxy.js';
-import { freePort, runCommand } from '../src/server-process.js';
+import { freePort, PLAINTEXT, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const BROKERS = [2, 3];
 const SERVICE = 'BrokerLinkService';
 const SETTINGS = {
+  ...PLAINTEXT,
   'journal.replication_factor': '1',
   'mqtt.cluster.brokers': 'many',
   'mqtt.cluster.drain_delay': '0s',

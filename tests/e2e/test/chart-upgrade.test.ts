@@ -104,9 +104,31 @@ it('omitted ids drop no pod', async () => {
   expect(await upgrade(FIVE_IDS, 'nodeIds: [1, 2, 3, 4]')).toEqual({ robustmq: 4 });
 });
 
-it('a move to join keeps the pods and their plaintext', async () => {
-  await expect(upgrade(FIVE_IDS, JOIN)).rejects.toThrow('the running pods use no TLS');
-  expect(await upgrade(FIVE_IDS, `${JOIN}\n${PLAINTEXT}`)).toEqual({ robustmq: 5 });
+/** A release of the chart of 0.14.0, whose settings had no default for TLS. */
+const earlier = (values: string): Objects =>
+  JSON.parse(JSON.stringify(renderChart(values).objects).replaceAll(/\[grpc\.tls\]\\n *from_secret = true/g, ''));
+
+it('the pods use TLS and admit no anonymous client, unless the values say otherwise', () => {
+  const fileOf = (values: string) => renderChart(values).settings.data['robustmq-0.toml'];
+  expect(fileOf('')).toMatch(/from_secret = true.*anonymous = "nowhere"/s);
+  const own = 'settings: { grpc: { tls: { from_secret: false } }, mqtt: { auth: { anonymous: loopback } } }';
+  expect(fileOf(own)).toMatch(/from_secret = false.*anonymous = "loopback"/s);
+});
+
+it('an upgrade does not turn TLS on beside pods without it', async () => {
+  const step = 'Set settings.grpc.tls.from_secret to false';
+  for (const installed of [earlier(''), PLAINTEXT]) await expect(upgrade(installed, '')).rejects.toThrow(step);
+  await expect(upgrade(earlier(''), JOIN)).rejects.toThrow(step);
+  await expect(upgrade(`${JOIN}\n${PLAINTEXT}`, JOIN)).rejects.toThrow(step);
+  expect(await upgrade(earlier(''), PLAINTEXT)).toEqual({ robustmq: 3 });
+  expect(await upgrade(earlier(''), PLAINTEXT.replace('false', 'true'))).toEqual({ robustmq: 3 });
+  expect(await upgrade(earlier(JOIN), JOIN)).toEqual({ robustmq: 3 });
+  const single = 'nodeIds: [1]\nfounders: [1]';
+  expect(await upgrade(earlier(single), single)).toEqual({ robustmq: 1 });
+}, 60_000);
+
+it('a move to join keeps the pods', async () => {
+  expect(await upgrade(FIVE_IDS, JOIN)).toEqual({ robustmq: 5 });
   const reused = `join: { enabled: true, replicas: 3 }\n${PLAINTEXT}`;
   await expect(upgrade(FIVE_IDS, reused)).rejects.toThrow('Set join.replicas');
 });

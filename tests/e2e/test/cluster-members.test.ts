@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
-import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
+import { freePort, PLAINTEXT, runCommand, SECRET, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 const run = promisify(execFile);
 let directory = '';
@@ -26,7 +26,7 @@ function start(node: number, options: ServerOptions): ServerProcess {
   const server = new ServerProcess({
     dataPath: join(directory, String(node)),
     ...options,
-    set: { node_id: String(node), ...options.set },
+    set: { node_id: String(node), ...PLAINTEXT, ...options.set },
   });
   running.push(server);
   return server;
@@ -82,7 +82,7 @@ describe('a broker whose metadata nodes are replaced one by one', () => {
       await joined.waitFor(({ msg }) => msg.includes('is a voting member now'));
     }
     await serving.waitFor(({ msg }) => msg.startsWith('the metadata nodes are') && msg.includes(third));
-    await run('etcdctl', [`--endpoints=${second}`, 'member', 'remove', '1'], {
+    await run('etcdctl', [`--endpoints=${second}`, `--user=any:${SECRET}`, 'member', 'remove', '1'], {
       env: { ...process.env, ETCDCTL_API: '3' },
     });
     await old.end('SIGKILL');

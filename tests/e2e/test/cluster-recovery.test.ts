@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
-import { freePort, PRECOMPILED, repositoryRoot, ServerProcess } from '../src/server-process.js';
+import { CLUSTER_ACCESS, freePort, PRECOMPILED, repositoryRoot, ServerProcess } from '../src/server-process.js';
 
 const MESSAGES = 2_000;
 
@@ -133,7 +133,7 @@ async function fetchWaiting(node: number, payloads: readonly number[]): Promise<
 
 /** Resolves when every segment, including open ones, has this many replicas. */
 async function copied(node: number, copies: number): Promise<void> {
-  const meta = connectMeta({ endpoints: [ports.get(node)?.grpc ?? ''] });
+  const meta = connectMeta({ endpoints: [ports.get(node)?.grpc ?? ''], ...CLUSTER_ACCESS });
   cleanups.push(() => meta.close());
   const isCopied = async () => {
     const { kvs } = await meta.range({ prefix: 'journal/segments/' });

@@ -131,10 +131,8 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     expect(await root.run(`dpkg --install ${deb}`)).toContain('port 1883 is in use');
     await root.run(`dpkg-reconfigure robustmq && ! systemctl is-enabled robustmq && ! systemctl is-active robustmq`);
     expect(await root.run(`cat ${CONFIG}`)).toBe('node_id = 7\n');
-    // An installation without a secret stays as it is.
-    expect(await root.run(`rm ${SECRET} && dpkg --install ${deb} && test ! -e ${SECRET}`)).toContain(
-      'warning: grpc.secret is not set',
-    );
+    // An installation without the file gets none, because its server generates a secret.
+    await root.run(`rm ${SECRET} && dpkg --install ${deb} && test ! -e ${SECRET}`);
   });
 
   it('is not needed for the service: the program of an archive sets one up', async () => {

@@ -107,6 +107,7 @@ it('the backup pod gets a volume unless it writes to S3, and is not selected as 
   expect(toS3.backup?.spec.containers[0].args).toEqual(expect.arrayContaining(['--to=s3://bucket/mq', '--keep=7']));
 });
 
+const ANONYMOUS = 'settings: { mqtt: { auth: { anonymous: loopback } } }\n';
 const objectOf = (kind: string, values: string) => renderChart(values).objects.find((one) => one.kind === kind);
 
 it('a Job binds the backup claim, under a new name whenever its pod changes', () => {
@@ -221,7 +222,7 @@ it('the objects match each other, and the ports and directories of the server', 
 (process.platform === 'linux' ? it : test.skip)(
   'the pods form a cluster that survives a new address, a crash of all pods and a lost volume, and can be backed up',
   async () => {
-    const manifest = renderChart('backup: { enabled: true }');
+    const manifest = renderChart(`${ANONYMOUS}backup: { enabled: true }`);
     const [container] = manifest.set.spec.template.spec.containers;
     await using pods = new Pods(manifest, directory);
     const probe = async ({ address }: Pod, { httpGet: { path, port } }: typeof container.livenessProbe) => {
@@ -282,7 +283,7 @@ it('the objects match each other, and the ports and directories of the server', 
     // As the manual says, the command may be retried. It exits with 69 if the cluster is briefly unavailable.
     const retry = (result: Awaited<ReturnType<typeof remove>>) => (result.code === 69 ? remove() : result);
     const removal = remove().then(retry).then(retry);
-    const replaced = renderChart(`nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('nodeIds='))?.[1]}]`);
+    const replaced = renderChart(`${ANONYMOUS}nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('nodeIds='))?.[1]}]`);
     expect(replaced.set).toEqual(manifest.set); // the other pods are not restarted
     // The kubelet restarts the pod, which exits until node 2 is removed from the membership.
     for (let hasJoined = false; !hasJoined; ) {
@@ -332,7 +333,7 @@ it('zones can be listed, and values without `split` and `zones` render no trace 
 (process.platform === 'linux' ? it : test.skip)(
   'the pods of split roles form a cluster in any order, know their zones, and can be backed up',
   async () => {
-    const values = `nodeIds: [1]\nfounders: [1]\nbackup: { enabled: true }\nsplit: { enabled: true, broker: { nodeIds: [201] } }`;
+    const values = `${ANONYMOUS}nodeIds: [1]\nfounders: [1]\nbackup: { enabled: true }\nsplit: { enabled: true, broker: { nodeIds: [201] } }`;
     await using pods = new Pods(renderChart(values, 'robustmq-meta'), directory);
     const started: (Pod & { readonly path: string })[] = [];
     for (const role of ROLES.toReversed()) {

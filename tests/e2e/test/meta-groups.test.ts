@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { connectMeta, type GroupName } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
-import { ServerProcess } from '../src/server-process.js';
+import { generatedSecretOf, ServerProcess } from '../src/server-process.js';
 
 it('preserves acknowledged data across kill -9, with each kind of metadata in its own group', async () => {
   const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-groups-'));
@@ -20,7 +20,7 @@ it('preserves acknowledged data across kill -9, with each kind of metadata in it
   await publisher.publishAsync('a/b', 'kept', { qos: 1 });
 
   const sessionsIn = async (group: GroupName) => {
-    const client = connectMeta({ endpoints: [grpc ?? ''], group });
+    const client = connectMeta({ endpoints: [grpc ?? ''], group, secret: generatedSecretOf(dataPath) });
     const { kvs } = await client.range({ prefix: 'mqtt/' });
     await client.close();
     return kvs.filter(({ key }) => key.endsWith('/sessions/reader')).length;

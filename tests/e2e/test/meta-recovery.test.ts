@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
-import { freePort, runCommand, ServerProcess } from '../src/server-process.js';
+import { CLUSTER_ACCESS, freePort, runCommand, ServerProcess } from '../src/server-process.js';
 
 let directory = '';
 const running: ServerProcess[] = [];
@@ -36,7 +36,7 @@ function start(node: number, set: Readonly<Record<string, string>>, args: readon
 }
 
 function clientOf(endpoint: string): MetaClient {
-  const client = connectMeta({ endpoints: [endpoint] });
+  const client = connectMeta({ endpoints: [endpoint], ...CLUSTER_ACCESS });
   clients.push(client);
   return client;
 }

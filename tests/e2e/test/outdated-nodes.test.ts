@@ -9,11 +9,11 @@ import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { leaveSession, publish } from '../src/queued-traffic.js';
-import { runCommand, type ServerProcess } from '../src/server-process.js';
+import { PLAINTEXT, runCommand, type ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
-const SETTINGS = { 'mqtt.cluster.drain_delay': '0s' };
+const SETTINGS = { ...PLAINTEXT, 'mqtt.cluster.drain_delay': '0s' };
 const launcher = launcherOf('30dde87e') ?? '';
 const OLD = { launcher };
 const SECRET = 'a-secret-of-this-test-0123456789-abcdefgh';
@@ -49,7 +49,7 @@ async function membersOf(cluster: ServingTogether): Promise<string> {
       await using load = await CheckedLoad.start(cluster.addresses.slice(0, 2), 1, LIGHT);
       await cluster.end(3, 'SIGTERM');
       await expectNewNodeRefused(cluster.launch(3, SETTINGS, { peers }));
-      await expectNewNodeRefused(cluster.launch(4, {}, { app: 'broker-only', peers }));
+      await expectNewNodeRefused(cluster.launch(4, PLAINTEXT, { app: 'broker-only', peers }));
       await cluster.run(3, SETTINGS, { ...OLD, peers });
       await untilUpdated(cluster.http.get(3) ?? '', cluster.http.values());
       await load.allGoOn();
@@ -80,7 +80,7 @@ async function membersOf(cluster: ServingTogether): Promise<string> {
       await cluster.run(1, {}, { ...OLD, peers: [1] });
       const add = ['members', 'add', '2', cluster.grpcOf(2), '--data-path', cluster.pathOf(1)];
       expect(await runCommand(add, OLD)).toMatchObject({ code: 0 });
-      await expectNewNodeRefused(cluster.launch(2, { 'meta.join': 'true' }, { app }));
+      await expectNewNodeRefused(cluster.launch(2, { ...PLAINTEXT, 'meta.join': 'true' }, { app }));
       expect(await membersOf(cluster)).toContain('learner');
       await publish(cluster.urlOf(1), 'valve', ['still served']);
     },
@@ -93,7 +93,7 @@ async function membersOf(cluster: ServingTogether): Promise<string> {
       await using cluster = await ServingTogether.prepare([1, 2]);
       await cluster.run(1, {}, { ...OLD, peers: [1], env });
       const peers = { 1: cluster.grpcOf(1), 2: cluster.grpcOf(2) };
-      const options = { nodeId: 2, peers, join: true, secret: SECRET, directory: cluster.pathOf(2) };
+      const options = { nodeId: 2, peers, join: true, secret: SECRET, peerTls: false, directory: cluster.pathOf(2) };
       const program = fileURLToPath(new URL('../embedded-instance.mjs', import.meta.url));
       await expect(promisify(execFile)(process.execPath, [program, JSON.stringify(options)])).rejects.toThrow(ADVICE);
     },

@@ -10,7 +10,7 @@ import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, received } from '../src/clients.js';
 import { eventually } from '../src/eventually.js';
-import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
+import { freePort, PLAINTEXT, runCommand, SECRET, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 let directory = '';
 const running = new Map<number, ServerProcess>();
@@ -32,6 +32,7 @@ const addressOf = (node: number) => addresses.get(node) ?? '';
 const settingsOf = (node: number, peers: readonly number[]) => ({
   node_id: String(node),
   'grpc.bind': addressOf(node),
+  ...PLAINTEXT,
   ...Object.fromEntries(peers.map((peer) => [`meta.peers.${peer}`, addressOf(peer)])),
 });
 
@@ -44,7 +45,7 @@ function start(node: number, peers: readonly number[], options: ServerOptions = 
 
 async function etcdctl(node: number, ...args: readonly string[]): Promise<void> {
   const env = { ...process.env, ETCDCTL_API: '3' };
-  await promisify(execFile)('etcdctl', [`--endpoints=${addressOf(node)}`, ...args], { env });
+  await promisify(execFile)('etcdctl', [`--endpoints=${addressOf(node)}`, `--user=any:${SECRET}`, ...args], { env });
 }
 
 /** Adds a metadata-only node, and resolves when it is a voter. */
@@ -65,7 +66,7 @@ const lead = (node: number, members: readonly number[]) =>
 
 it('nodes join and replace others while the metadata leader is a node that joined later itself', async () => {
   await start(1, [1], { app: 'meta-only' }).ready();
-  const meta = connectMeta({ endpoints: [addressOf(1)] });
+  const meta = connectMeta({ endpoints: [addressOf(1)], secret: SECRET });
   cleanups.push(() => meta.close());
   // The first message to a joining node carries 256 KiB of the log, which must end before the entry that added the
   // leader.

@@ -11,7 +11,7 @@ import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import mqtt, { type IClientOptions } from 'mqtt';
 import { until } from '../src/eventually.js';
 import { itWith } from '../src/it-with.js';
-import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
+import { CLUSTER_ACCESS, freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 const scratch: string[] = [];
 const running: ServerProcess[] = [];
@@ -30,7 +30,7 @@ async function start(options: ServerOptions): Promise<ServerProcess> {
 }
 
 function metaClient(endpoints: readonly string[]): MetaClient {
-  const client = connectMeta({ endpoints });
+  const client = connectMeta({ endpoints, ...CLUSTER_ACCESS });
   clients.push(client);
   return client;
 }

@@ -5,12 +5,12 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
-import { runCommand } from '../src/server-process.js';
+import { PLAINTEXT, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
 /** A node that shuts down disconnects its clients at once. */
-const SETTINGS = { 'mqtt.cluster.drain_delay': '0s' };
+const SETTINGS = { ...PLAINTEXT, 'mqtt.cluster.drain_delay': '0s' };
 const WORKER = { ...DASHBOARD, clientId: 'worker' };
 
 const launcher = launcherOf(PREVIOUS_RELEASE) ?? '';

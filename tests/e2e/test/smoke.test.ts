@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { sensorFeed } from '../src/sensor-feed.js';
-import { freePort, type ReadyAddresses, ServerProcess } from '../src/server-process.js';
+import { freePort, generatedSecretOf, type ReadyAddresses, ServerProcess } from '../src/server-process.js';
 
 const directories: string[] = [];
 const clients: MqttClient[] = [];
@@ -176,7 +176,7 @@ describe('kill -9 in the middle of a feed', () => {
     expect(await retained.count(1)).toEqual([{ topic: 'status/gateway', payload: 'running', qos: 1, retain: true }]);
 
     const { grpc = '' } = await second.ready();
-    const meta = connectMeta({ endpoints: [grpc] });
+    const meta = connectMeta({ endpoints: [grpc], secret: generatedSecretOf(dataPath) });
     const registered = await meta.range({ prefix: 'nodes/' });
     expect(registered.kvs.map(({ value }) => JSON.parse(value.toString()))).toMatchObject([
       { nodeId: 1, roles: ['meta', 'broker', 'journal'], addresses: { mqtt: `127.0.0.1:${tcpPort}` } },

@@ -11,6 +11,7 @@ import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { eventually } from '../src/eventually.js';
+import { PLAINTEXT } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 interface StreamsStatus {
@@ -31,7 +32,8 @@ afterEach(cleanUp);
     await using cluster = await ServingTogether.prepare(NODES);
     const file = `${cluster.pathOf(0)}.toml`;
     const configure = (...lines: string[]) => writeFile(file, lines.map((line) => `streams.${line}\n`).join(''));
-    const run = (node: number, program = {}) => cluster.run(node, SETTINGS, { args: ['--config', file], ...program });
+    const run = (node: number, program = {}) =>
+      cluster.run(node, { ...SETTINGS, ...PLAINTEXT }, { args: ['--config', file], ...program });
     const restart = async (node: number, program = {}) => {
       expect(await cluster.end(node, 'SIGTERM')).toBe(0);
       await run(node, program);

@@ -11,7 +11,7 @@ import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../
 import { eventually, until } from '../src/eventually.js';
 import { KEYED_QUEUE, startKeyedJobs } from '../src/keyed-jobs.js';
 import { expectCommands, publish, publishTraffic, rejectJobs, segmentBytes, subscribe } from '../src/queued-traffic.js';
-import { runCommand } from '../src/server-process.js';
+import { PLAINTEXT, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const ROLES = { meta: [1, 2, 3], journal: [4, 5, 6], broker: [7, 8] };
@@ -49,6 +49,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
         {
           ...SETTINGS,
           roles: roleOf(node),
+          ...(!isJoined && PLAINTEXT),
           ...(isJoined && { join: ROLES.meta.map((voter) => cluster.grpcOf(voter)).join() }),
         },
         {

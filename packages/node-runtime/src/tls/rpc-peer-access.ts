@@ -4,21 +4,25 @@ import { isIP } from 'node:net';
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 import { type Address, formatAddress, isLoopback } from '../config/address.js';
 import type { Config } from '../config/schema.js';
-import { type ClusterTls, loadClusterTls } from './rpc-cluster-tls.js';
+import { loadClusterTls } from './rpc-cluster-tls.js';
+import type { RpcTls } from './rpc-tls.js';
 
 /** @internal */
 export interface PeerAccess {
   readonly secret: string | undefined;
-  readonly credentials: ChannelCredentials | undefined;
+  readonly credentials: ChannelCredentials;
 }
 
 /**
  * Without TLS, a generated secret goes only to its server. The metadata may still name an earlier port of that server,
  * which another account can have taken. @internal
  */
-export function peerAccess({ grpc, hasGeneratedSecret }: Config, tls: ClusterTls | undefined): PeerAccess {
+export function peerAccess({ grpc, hasGeneratedSecret }: Config, tls: RpcTls | undefined): PeerAccess {
   const isPinned = hasGeneratedSecret && grpc.bind.port !== 0;
-  return { secret: grpc.secret, credentials: tls?.client ?? (isPinned ? new PinnedCredentials(grpc.bind) : undefined) };
+  return {
+    secret: grpc.secret,
+    credentials: tls?.client ?? (isPinned ? new PinnedCredentials(grpc.bind) : ChannelCredentials.createInsecure()),
+  };
 }
 
 /** Errors: CONFIG_UNREADABLE, CONFIG_INVALID. @internal */

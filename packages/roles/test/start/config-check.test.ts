@@ -92,7 +92,7 @@ it('warns of a node that its peers cannot reach, as the startup hint does', asyn
   const peers = (other: string) => [`meta.peers.1=127.0.0.1:1228`, `meta.peers.2=${other}:1228`];
   const warnings = async (...set: readonly string[]) => {
     const lines: unknown[] = [];
-    const loaded = load(set);
+    const loaded = load([...set, 'grpc.secret=0123456789abcdef']);
     await checkConfig({ app, loaded }, (line) => lines.push(line));
     const isInHint = metaHint(loaded).includes('grpc.bind is 127.0.0.1:1228');
     return { lines, isInHint };
@@ -103,7 +103,7 @@ it('warns of a node that its peers cannot reach, as the startup hint does', asyn
   });
   const fine = { lines: [], isInHint: false };
   expect(await warnings(...peers('localhost'))).toEqual(fine);
-  expect(await warnings(...peers('10.0.0.2'), 'grpc.bind=0.0.0.0:1228', 'grpc.secret=0123456789abcdef')).toEqual(fine);
+  expect(await warnings(...peers('10.0.0.2'), 'grpc.bind=0.0.0.0:1228')).toEqual(fine);
 });
 
 it('reports every error once', async () => {

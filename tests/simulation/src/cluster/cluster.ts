@@ -139,7 +139,7 @@ export class Cluster {
     ]);
     const identity =
       this.layout.ids === 'join'
-        ? { join: this.voters.map(({ name }) => name), 'grpc.tls.from_secret': false }
+        ? { join: this.voters.map(({ name }) => name) }
         : {
             ...Object.fromEntries(peers),
             ...{ node_id: this.#explicitIds.get(node), advertise_host: node.name, 'grpc.bind': `0.0.0.0:${GRPC_PORT}` },
@@ -147,6 +147,7 @@ export class Cluster {
     const own = {
       ...identity,
       ...this.secrets,
+      'grpc.tls.from_secret': false, // the simulated network has no TLS
       ...(node.app !== 'broker-only' && { roles: node.roles }), // it decides whether it stores messages
       ...(this.selectsDirectLink(node) && { 'mqtt.cluster.bind': `0.0.0.0:${BROKER_PORT}` }),
       data_path: '/data',

@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import http from 'node:http';
 import net from 'node:net';
+import tls from 'node:tls';
 import { promisify } from 'node:util';
 import type { SimSocket } from '../../brokers/sim-socket.js';
 import type { SimProcess } from './machine.js';
@@ -187,6 +188,8 @@ export function networkModules(owner: SimProcess) {
       ...{ isIP, isIPv4, isIPv6, BlockList, SocketAddress },
       ...{ Socket, Server, createServer, connect, createConnection: connect },
     },
+    // No simulated port has TLS, so a probe for it finds nothing.
+    tls: { ...tls, connect: () => new Socket(owner, {}).destroy(systemError('ECONNRESET', 'connect', 'TLS')) },
     http: {
       STATUS_CODES: http.STATUS_CODES,
       createServer: createHttpServer,
