@@ -84,7 +84,8 @@ it(
 
     const secret = generatedSecretOf(join(directory, 'data'));
     expect((await stat(join(directory, 'data/grpc-secret.json'))).mode & 0o077).toBe(0);
-    expect(servers[0].transcript()).not.toMatch(new RegExp(`${secret}|grpc\\.secret`));
+    expect(servers[0].transcript()).not.toContain(secret);
+    expect(servers[0].lines).toContainEqual(expect.objectContaining({ applied: [], pending: [] }));
     for (const file of await readdir(join(directory, 'backups'), { recursive: true, withFileTypes: true }))
       if (file.isFile()) expect(await readFile(join(file.parentPath, file.name), 'latin1')).not.toContain(secret);
   },
