@@ -16,6 +16,19 @@ const load = (...set: string[]) =>
   loadConfig({ environment: readEnvironment({}), set: [`data_path=${join(directory, 'none')}`, ...set] });
 const tlsOf = (...set: string[]) => loadClusterTls(load('join=a,b,c', ...set).config);
 
+it.each<[string[], boolean | undefined]>([
+  [[], undefined],
+  [['meta.peers.1=127.0.0.1:1228'], true],
+  [['grpc.bind=0.0.0.0:1228'], true],
+  [['roles=meta'], true],
+  [['meta.backend=etcd', 'meta.etcd.endpoints=127.0.0.1:2379'], true],
+  [['meta.peers.1=127.0.0.1:1228', 'grpc.tls.from_secret=false'], false],
+  [['meta.peers.1=127.0.0.1:1228', 'grpc.tls={cert="c",key="k",ca="a"}'], undefined],
+])('with a secret and %j, grpc.tls.from_secret is %s', (set, expected) => {
+  const { config } = loadConfig({ set: ['grpc.secret=the-secret-of-the-cluster', ...set] });
+  expect(config.grpc.tls.from_secret).toBe(expected);
+});
+
 it('join listens on all interfaces, with TLS and three replicas, and nothing changes without it', () => {
   const { config } = load('join=Node1,node2:1300,10.0.0.3');
   expect(config.join?.map(({ host, port }) => `${host} ${port}`)).toEqual([

@@ -9,7 +9,7 @@ import { readGeneratedSecret } from '../data-directory/generated-secret.js';
 import { type RunningServer, readRunningServer } from '../data-directory/server-address-file.js';
 import { reachable } from './bind-to-connect-address.js';
 
-export interface FoundServer {
+interface FoundServer {
   readonly dataPath: string;
   readonly server: RunningServer;
 }
@@ -23,11 +23,6 @@ interface Target {
   readonly isModeGiven?: boolean;
   /** Asks a server of the previous release for its data directory, which its gRPC port does not reveal. */
   readonly askStatus?: () => Promise<string | undefined>;
-}
-
-/** Returns the server on this machine that listens at a gRPC address, if this user can read its directory. */
-export async function findServer(config: Config, address: Address): Promise<FoundServer | undefined> {
-  return (await serverOn(config.data_path, address)) ?? (await serverOn((await locate(address))?.dataPath, address));
 }
 
 /** Returns the settings with which to call the server. Errors: ACCESS_DENIED if it uses TLS, and they lack its secret. */

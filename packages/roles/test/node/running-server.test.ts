@@ -50,6 +50,7 @@ it("the stop command reads the shutdown timeout from the server's directory", as
     expect(await readRunningServer(path)).toEqual({
       pid: process.pid,
       addresses: { http: '127.0.0.1:1' },
+      access: { clusterName: 'robustmq', hasDerivedTls: false },
       stopMsMax: 60_000,
       isStopping: false,
     });
