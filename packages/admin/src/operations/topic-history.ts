@@ -39,7 +39,7 @@ export const getTopicHistory = defineOperation({
     const sinceMs = Math.max(0, since === undefined ? untilMs - HOUR_MS : Date.parse(since));
     if (sinceMs >= untilMs) throw invalidField('since', 'must not be in the future');
     if (/[+#]/.test(topic)) throw invalidField('topic', 'must be a topic name without + and #');
-    if (username !== undefined && topic.startsWith('$refused/') && !broker().mayReadOriginal(username, topic))
+    if (username !== undefined && topic.startsWith('$refused/') && !broker().access.mayReadOriginal(username, topic))
       throw new OperationError(
         'PERMISSION_DENIED',
         `The user ${username} may not read the original topic of these dead letters.`,

@@ -27,7 +27,7 @@ const toSummary = ({ id, topicName: topic, attempts, failedAtMs, reason }: DeadL
 
 /** A caller without a user name has no access rules. */
 const whyUnreadable = (broker: RunningBroker, username: string | undefined, topicName: string): string | undefined =>
-  username === undefined ? undefined : broker.whyUnreadable(username, topicName);
+  username === undefined ? undefined : broker.access.whyUnreadable(username, topicName);
 
 export function listDeadLetters(
   { name, reader, ...query }: Input<'dead letters'>,

@@ -21,7 +21,7 @@ it('lists the clients that new rules would deny or allow', async () => {
   await at.idle();
 
   const compare = async (given: readonly string[], name = '10', limit = 10) => {
-    const { lost, gained, more } = await at.running.compareRules({ name, rules: given }, limit);
+    const { lost, gained, more } = await at.running.access.compareRules({ name, rules: given }, limit);
     const said = (changes: typeof lost) =>
       changes.map(({ clientId, action, topic, becomes }) => `${clientId} ${action} ${topic}: ${becomes}`).sort();
     return [...said(lost), ...said(gained), ...(more > 0 ? [`${more} more`] : [])];
@@ -42,7 +42,7 @@ it('lists the clients that new rules would deny or allow', async () => {
     'sensor publish garden/valve: deny',
     'guest subscribe garden/valve: allow',
   ]);
-  const { lost } = await at.running.compareRules({ name: '10', rules: ['allow publish #'] }, 1);
+  const { lost } = await at.running.access.compareRules({ name: '10', rules: ['allow publish #'] }, 1);
   expect(lost).toMatchObject([{ clientId: 'logger', topic: '#', why: 'no access rule allows it' }]);
   expect(await compare([], '10')).toEqual(await compare(['deny all #']));
   expect(await compare(['deny all #'], '05', 1)).toEqual([expect.stringMatching(/: deny$/), '3 more']);

@@ -46,7 +46,7 @@ async function subscriber(test: TestBroker, filter = '#', fields: ConnectFields 
 const payloads = (client: TestClient) =>
   client.pending.flatMap((packet) => (packet.type === 'publish' ? String(packet.payload).trim() : []));
 const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
-const accounts = async (test: TestBroker) => (await test.running.quotaAccounts({ limit: 1000 })).accounts;
+const accounts = async (test: TestBroker) => (await test.running.settings.quotaAccounts({ limit: 1000 })).accounts;
 
 function flood(client: TestClient, count: number, name = '', fields: object = {}) {
   for (let i = 0; i < count; i++) client.publish({ topicName: 't', payload: `${name}${i}`, ...fields });
@@ -367,7 +367,7 @@ describe('A change', () => {
     for (const [i, user] of ['ann', 'ann', 'bob'].entries())
       clients.push(await test.connect(persistent(`c${i}`, user)));
     const quotas = { c: { connectionsMax: 1 }, s: { sessionsMax: 2, per: 'all' }, r: { sessionsMax: 2 } } as const;
-    expect(Object.fromEntries(await test.running.previewQuotas(quotas))).toEqual({ c: 1, s: 1, r: 0 });
+    expect(Object.fromEntries(await test.running.settings.previewQuotas(quotas))).toEqual({ c: 1, s: 1, r: 0 });
     await test.broker.reconfigure({ quotas });
     await test.idle();
     expect(clients.map(({ isOpen }) => isOpen)).toEqual([true, true, true]);
@@ -388,7 +388,7 @@ describe('A change', () => {
   ])('to %j is refused, and the old quotas stay', async (quotas, message) => {
     await using test = await start({ old: { connectionsMax: 1 } });
     await expect(test.broker.reconfigure({ quotas: quotas as Quotas })).rejects.toThrow(message);
-    expect((await test.running.quotaAccounts({ limit: 1 })).quotas).toEqual(['old']);
+    expect((await test.running.settings.quotaAccounts({ limit: 1 })).quotas).toEqual(['old']);
   });
 });
 

@@ -102,7 +102,7 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   await offline('billing', '$replay/earliest/orders/#');
   await publish(3, ['orders/eu', 'orders/us']);
   const rules = ['deny subscribe orders/us', 'allow all #'];
-  expect(await test.running.previewRules(undefined, rules)).toMatchObject({ messages: 3, isExact: true });
+  expect(await test.running.access.previewRules(undefined, rules)).toMatchObject({ messages: 3, isExact: true });
   await test.broker.reconfigure({ rules, limits: {} });
   expect(await respond(await resume('billing'))).toBe(3);
   expect(await recorded()).toEqual(['billing 3 revoked!']);

@@ -188,7 +188,7 @@ async function denyTemporarily(queue: QueueClients): Promise<void> {
   };
   await withPreview(
     queue,
-    (broker) => broker.previewRules(undefined, [`deny subscribe ${filter}`, ...ALLOW_ALL]),
+    (broker) => broker.access.previewRules(undefined, [`deny subscribe ${filter}`, ...ALLOW_ALL]),
     deny,
   );
   deployment.settings.deniedFilters.delete(filter);

@@ -14,7 +14,7 @@ export async function checkQuotaCounts({ deployment, features, count, violate }:
       max_connections: sessions.filter(({ state }) => state !== 'away').length,
       max_sessions: details.filter((one) => one?.expirySeconds).length,
     };
-    const [account] = (await broker.quotaAccounts({ quota: 'all', limit: 1 })).accounts;
+    const [account] = (await broker.settings.quotaAccounts({ quota: 'all', limit: 1 })).accounts;
     for (const [name, expected] of Object.entries(recount)) {
       const used = account?.limits.find(({ limit }) => limit === name)?.used ?? 0;
       if (used !== expected) violate(`the quota counts ${used} for ${name}, and a recount ${expected}`);

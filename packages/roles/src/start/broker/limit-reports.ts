@@ -26,7 +26,7 @@ const RECORDED_MS = 3_000;
 const METADATA_MS_MAX = 200;
 const NAMED_MAX = 3;
 
-export function reportQuotas({ refusingQuotas }: RunningBroker, { app }: Pick<Node, 'app'>): CheckResult {
+export function reportQuotas({ settings: { refusingQuotas } }: RunningBroker, { app }: Pick<Node, 'app'>): CheckResult {
   if (refusingQuotas.length === 0) return { ok: true };
   return {
     ok: true,

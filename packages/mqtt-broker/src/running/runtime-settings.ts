@@ -1,0 +1,142 @@
+// Changes the rules, limits, quotas and queues of a running broker, and reports the use of its quotas.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { AclDefault } from '../access/acl.js';
+import type { LoginClaims, PreviousRules } from '../access/auth-options.js';
+import type { Access } from '../access/auth-setup.js';
+import { clientKind } from '../access/client-kinds.js';
+import type { LimitOptions } from '../api/options/options.js';
+import { connectionLimits, type ResolvedBrokerOptions, resolveLimits } from '../api/options/options.js';
+import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
+import type { QuotaOptions } from '../limits/quota-options.js';
+import { type Quota, resolveQuotas } from '../limits/quota-options.js';
+import type { AccountQuery, QuotaTable } from '../limits/quota-table.js';
+import type { ShareGroupManager } from '../operations/admin/share-group-admin.js';
+import { check, checkOption, checkStrings } from '../protocol/errors.js';
+import type { QueueOptions } from '../sessions/routing/share-group-policy.js';
+import { USE_QUEUES } from '../sessions/routing/share-group-policy.js';
+import type { ClientConnections } from './client-connections.js';
+import type { ClientListeners } from './client-listeners.js';
+
+export interface Reconfiguration {
+  /** Replaces `auth.acl.rules`. */
+  readonly rules: readonly string[];
+  /** Replaces `limits`. */
+  readonly limits: LimitOptions;
+  /** Replaces `quotas`. Default: unchanged. */
+  readonly quotas?: Readonly<Record<string, QuotaOptions>>;
+  /** Replaces `engine.queues`. Default: unchanged. */
+  readonly queues?: Readonly<Record<string, QueueOptions>>;
+}
+
+/** Changes only the quotas. */
+export interface QuotaReconfiguration {
+  /** Replaces `quotas`. */
+  readonly quotas: Readonly<Record<string, QuotaOptions>>;
+}
+
+export interface ServerReconfiguration extends Reconfiguration {
+  /** Replaces `auth.acl.default`. Default: unchanged. */
+  readonly aclDefault?: AclDefault;
+  /** Replaces `auth.acl.previous`. Default: none. */
+  readonly previousRules?: PreviousRules | undefined;
+  /** The claims of the running logins, which may only grow. Default: unchanged. */
+  readonly claims?: LoginClaims;
+}
+
+interface RuntimeSettingsDeps {
+  readonly connections: ClientConnections;
+  readonly listeners: ClientListeners;
+  readonly access: Access;
+  readonly quotas: QuotaTable;
+  readonly shareGroups: ShareGroupManager;
+}
+
+export class RuntimeSettings {
+  readonly #options: ResolvedBrokerOptions;
+  readonly #connections: ClientConnections;
+  readonly #listeners: ClientListeners;
+  readonly #access: Access;
+  readonly #quotas: QuotaTable;
+  readonly #shareGroups: ShareGroupManager;
+
+  constructor(options: ResolvedBrokerOptions, deps: RuntimeSettingsDeps) {
+    this.#options = options;
+    this.#connections = deps.connections;
+    this.#listeners = deps.listeners;
+    this.#access = deps.access;
+    this.#quotas = deps.quotas;
+    this.#shareGroups = deps.shareGroups;
+  }
+
+  async reconfigure(changes: ServerReconfiguration | QuotaReconfiguration): Promise<void> {
+    const { quotas: given } = check.object('changes', changes);
+    check.known(
+      'reconfigure()',
+      changes,
+      ['rules', 'aclDefault', 'previousRules', 'claims', 'limits', 'quotas', 'queues'],
+      { shareGroups: USE_QUEUES },
+    );
+    const quotas = given === undefined ? undefined : this.#resolveQuotas(given);
+    if (quotas !== undefined && Object.keys(changes).length === 1) return await this.#applyQuotas(quotas);
+    const { rules, aclDefault, previousRules, claims, limits = {}, queues } = changes as ServerReconfiguration; // checked below
+    checkStrings('rules', rules);
+    check.object('limits', limits);
+    checkOption.known('limits', limits, Object.keys(CONNECTION_OPTIONS));
+    const { engine } = this.#options;
+    const { decoder } = this.#connections.deps.limits;
+    const resolved = resolveLimits(limits);
+    const applyQueues = queues === undefined ? undefined : this.#shareGroups.prepare(queues);
+    if (claims !== undefined) this.#addClaims(claims);
+    await this.#access.reload(rules, aclDefault, previousRules);
+    this.#connections.limitConnects(resolved);
+    const { packetBytesMax, sessionExpirySecondsMax, rates } = this.#connections.deps.limits;
+    this.#connections.deps = {
+      ...this.#connections.deps,
+      limits: { ...connectionLimits(resolved, engine), packetBytesMax, sessionExpirySecondsMax, decoder },
+    };
+    if (!isDeepStrictEqual(rates, this.#connections.deps.limits.rates))
+      await this.#connections.visit((connection) => connection.limitRates(this.#connections.deps.limits.rates));
+    if (quotas !== undefined) await this.#applyQuotas(quotas);
+    await applyQueues?.();
+    for (const listener of this.#listeners.all) await listener.renew?.();
+  }
+
+  #addClaims(claims: LoginClaims): void {
+    const added = this.#access.newClaims?.(claims) ?? [];
+    if (added.length === 0) return;
+    this.#access.setClaims?.(claims);
+    this.#connections.deps.permissions?.provisional.onClaimsAdded(added, [
+      ...this.#connections.all,
+      ...this.#connections.readers,
+    ]);
+  }
+
+  #resolveQuotas(given: QuotaReconfiguration['quotas']): readonly Quota[] {
+    return resolveQuotas(given, this.#access.claims ?? []);
+  }
+
+  async #applyQuotas(quotas: readonly Quota[]): Promise<void> {
+    if (!this.#quotas.configure(quotas)) return;
+    await this.#connections.visit((connection) => connection.rejoinQuotas());
+    await this.#quotas.recount();
+  }
+
+  /** Lists the accounts that are nearest to a limit, and the names of all quotas. */
+  async quotaAccounts(query: AccountQuery) {
+    return { ...(await this.#quotas.list(query)), quotas: this.#quotas.names };
+  }
+
+  /** The limits of quotas that have recently refused a message or a client, as settings. */
+  get refusingQuotas(): readonly string[] {
+    return this.#quotas.refusing();
+  }
+
+  /** Counts, for each changed quota, the accounts that use more than it would allow. Errors: INVALID_OPTION. */
+  previewQuotas(quotas: QuotaReconfiguration['quotas']): Promise<ReadonlyMap<string, number>> {
+    const clients = [...this.#connections.all].filter(
+      ({ phase, clientId }) => phase === 'attached' && clientKind(clientId).hasQuota,
+    );
+    return this.#quotas.preview(this.#resolveQuotas(quotas), clients);
+  }
+}
