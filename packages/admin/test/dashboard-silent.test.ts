@@ -68,7 +68,7 @@ it('names are unchanged in fields, escaped in sentences, and never part of a com
 
 it('the event of a topic without a client names none', async () => {
   await using api = await withSilentTopics('gateway', []);
-  await api.broker.broker.publish({ topicName: 'own', payload: '1' });
+  await api.broker.broker.publish({ topicName: 'own', payload: '1', qos: 0 });
   for (let second = 0; second < 20; second++) await api.broker.advance('1s');
   expect((await api.ask('/events?type=topicSilent')).body.items).toMatchObject([
     { message: 'own is silent: no message for 10 s.' },

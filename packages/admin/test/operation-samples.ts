@@ -56,7 +56,7 @@ const withDeadLetter =
 
 async function withWatched(api: DashboardFixture, topicName: string): Promise<Sample> {
   api.broker.running.admin.silence.configure(['#']);
-  await api.broker.broker.publish({ topicName, payload: Buffer.from('1') });
+  await api.broker.broker.publish({ topicName, payload: Buffer.from('1'), qos: 0 });
   return { input: { topicFilter: topicName } };
 }
 

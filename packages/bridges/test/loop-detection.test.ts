@@ -141,6 +141,7 @@ describe.each([
     await two[asker].broker.publish({
       topicName: topicName === 'both/x' ? topicName : `${there}/x`,
       payload: 'request',
+      qos: 0,
     });
     await two.idle();
     await asking.subscribe('#');

@@ -42,7 +42,7 @@ it('a message that waits for a rate limit keeps ageing', async () => {
   await using two = await TwoBrokers.start();
   await two.startBridge({ out: ['s/#'], preset: 'aws-iot' });
   for (let n = 0; n < 500; n++)
-    await two.edge.broker.publish({ topicName: 's/a', payload: String(n), messageExpiryInterval: 2 });
+    await two.edge.broker.publish({ topicName: 's/a', payload: String(n), messageExpiryInterval: 2, qos: 0 });
   for (let second = 0; second < 10; second++) await two.advance(1000);
   expect(two.bridge.stats).toMatchObject({ sent: 200, expired: 300 });
 });
@@ -69,8 +69,8 @@ it.each([false, true])(
     await reader.subscribe('#');
     await two.startBridge({ out: ['s/#'], path: false, max_age: dated ? '1h' : undefined });
     const userProperties = [['stream-offset', 'given']] as const;
-    await two.edge.broker.publish({ topicName: 's/a', payload: 'plain' });
-    await two.edge.broker.publish({ topicName: 's/a', payload: 'marked', properties: { userProperties } });
+    await two.edge.broker.publish({ topicName: 's/a', payload: 'plain', qos: 0 });
+    await two.edge.broker.publish({ topicName: 's/a', payload: 'marked', properties: { userProperties }, qos: 0 });
     await two.idle();
     expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([undefined, userProperties]);
   },

@@ -194,7 +194,7 @@ it.each(['ends', 'continues', 'is interrupted'])(
     const payload = Buffer.alloc(64 * 1024);
     const flood = async (count: number) => {
       for (let n = 1; n <= count; n++) {
-        await two.edge.broker.publish({ topicName: 's/flood', payload });
+        await two.edge.broker.publish({ topicName: 's/flood', payload, qos: 0 });
         if (n % 10 === 0) await two.idle();
       }
     };

@@ -120,7 +120,7 @@ it.each(['live', 'queued'])('QoS 0 messages behind a large %s message arrive', a
   await reader.subscribe('up/reading');
   const link = await startOnSlowLink(two);
   const publishReading = async (n: number) => {
-    await two.edge.broker.publish({ topicName: 'up/reading', payload: `${n}` });
+    await two.edge.broker.publish({ topicName: 'up/reading', payload: `${n}`, qos: 0 });
     await two.advance(10_000);
   };
   await publishReading(0);
@@ -138,7 +138,7 @@ it.each([
 ])('a dead link is detected with %s in flight', async (_, count, bytes, earlierTopic, withinMs) => {
   await using two = await TwoBrokers.start();
   const link = await startOnSlowLink(two);
-  await two.edge.broker.publish({ topicName: earlierTopic, payload: LARGE });
+  await two.edge.broker.publish({ topicName: earlierTopic, payload: LARGE, qos: 0 });
   await two.advance(160_000);
   link.isDead = true;
   for (let n = 0; n < count; n++)
@@ -168,10 +168,10 @@ it('QoS 0 that a full link drops is counted, and its retained value follows', as
   await two.advance(5000);
   line.cork();
   for (let n = 0; n < 1000 && !bridge.shortfall?.droppedQos0Messages; n++) {
-    await two.edge.broker.publish({ topicName: 'up/flood', payload: LARGE });
+    await two.edge.broker.publish({ topicName: 'up/flood', payload: LARGE, qos: 0 });
     await two.advance(100);
   }
-  await two.edge.broker.publish({ topicName: 'up/state', payload: LARGE, retain: true });
+  await two.edge.broker.publish({ topicName: 'up/state', payload: LARGE, retain: true, qos: 0 });
   await two.advance(1000);
   expect(bridge.shortfall?.droppedQos0Messages).toBe(2);
   line.uncork();

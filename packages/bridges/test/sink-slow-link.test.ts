@@ -52,7 +52,7 @@ it('a sink learns that its bridge carries QoS 0', async () => {
     },
   } as Target);
   await publish('a1', 10, 1);
-  await two.edge.broker.publish({ topicName: 't/a', payload: payloadOf('a2', 10) });
+  await two.edge.broker.publish({ topicName: 't/a', payload: payloadOf('a2', 10), qos: 0 });
   await two.advance(1000);
   await publish('a3', 10, 1);
   expect(seen).toEqual([false, true, true]);

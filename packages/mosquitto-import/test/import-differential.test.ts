@@ -164,7 +164,7 @@ async function afterImport(loaded: LoadedConfig, scenario: Scenario): Promise<Fa
   const { auth = {}, listeners = [] } = brokerOptions({ app: APP, config: loaded.config, loaded });
   await using server = await TestBroker.start({ auth, listeners });
   return await observe(scenario, async (topics) => {
-    for (const topicName of topics) await server.broker.publish({ topicName, payload: '' });
+    for (const topicName of topics) await server.broker.publish({ topicName, payload: '', qos: 0 });
     await server.idle();
   });
 }

@@ -101,7 +101,7 @@ it.each([
     }
 
     await broker.advance(10);
-    await broker.broker.publish({ topicName: statusOf(replaced), payload: 'newer', retain: true });
+    await broker.broker.publish({ topicName: statusOf(replaced), payload: 'newer', retain: true, qos: 0 });
     const returned = broker.connect({ ...login, clientId: nameOf(returning) });
     await until(() => wills().includes(statusOf(returning))); // before its CONNACK
     writes.release();

@@ -180,11 +180,11 @@ describe('An HTTP authorizer', () => {
       await broker.idle();
       await broker.broker.recheckPermissions();
     }
-    await broker.broker.publish({ topicName: 't', payload: 'early' });
+    await broker.broker.publish({ topicName: 't', payload: 'early', qos: 0 });
     status = 200;
     await broker.advance(5000);
     const publishLater = async () => {
-      await broker.broker.publish({ topicName: 't', payload: 'later' });
+      await broker.broker.publish({ topicName: 't', payload: 'later', qos: 0 });
       await broker.idle();
     };
     await until(() => client.pending.length > 0, { step: publishLater });

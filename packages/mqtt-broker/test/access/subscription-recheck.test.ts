@@ -27,7 +27,7 @@ it('A session with very many subscriptions is reauthorized in time slices, and r
   const filters = Array.from({ length: 2000 }, (_, i) => `open/${i}`);
   await reader.subscribe([...filters, 'secret/#']);
   for (const other of others) await other.subscribe('secret/#');
-  const publish = (topicName: string) => broker.broker.publish({ topicName, payload: '' });
+  const publish = (topicName: string) => broker.broker.publish({ topicName, payload: '', qos: 0 });
   const seen = () => reader.take().map((packet) => (packet.type === 'publish' ? packet.topicName : packet.type));
   const member = await broker.connect();
   for (const client of [reader, member]) await client.subscribe('$share/group/secret/shared', { qos: 1 });
@@ -90,11 +90,11 @@ it('A second rule change between two batches leaves a wildcard subscription filt
   expect(asked).toBeLessThan(filters.length / 2);
   let published = 0;
   const step = async () => {
-    await broker.broker.publish({ topicName: 'globex/payroll', payload: `${published++}` });
+    await broker.broker.publish({ topicName: 'globex/payroll', payload: `${published++}`, qos: 0 });
     await turn();
   };
   await until(() => asked >= 3 * filters.length, { step });
-  await broker.broker.publish({ topicName: 'acme/last', payload: 'own' });
+  await broker.broker.publish({ topicName: 'acme/last', payload: 'own', qos: 0 });
   await broker.idle();
   expect(reader.take()).toMatchObject([{ topicName: 'acme/last' }]);
 });

@@ -89,10 +89,10 @@ describe('A listener', () => {
     test.broker.subscribe(
       't',
       ({ payload }) =>
-        Number(payload) < 3 && test.broker.publish({ topicName: 't', payload: `${Number(payload) + 1}` }),
+        Number(payload) < 3 && test.broker.publish({ topicName: 't', payload: `${Number(payload) + 1}`, qos: 0 }),
     );
     test.broker.subscribe('t', ({ payload }) => heard.push(`${payload}`));
-    void test.broker.publish({ topicName: 't', payload: '0' });
+    void test.broker.publish({ topicName: 't', payload: '0', qos: 0 });
     expect(heard).toEqual(numbers(4));
   });
 
@@ -101,20 +101,20 @@ describe('A listener', () => {
     const heard: string[] = [];
     for (const name of ['a', 'b', 'c'])
       test.broker.subscribe('in', () => {
-        for (const n of [1, 2]) void test.broker.publish({ topicName: 'out', payload: `${name}${n}` });
+        for (const n of [1, 2]) void test.broker.publish({ topicName: 'out', payload: `${name}${n}`, qos: 0 });
       });
     test.broker.subscribe('out', ({ payload }) => heard.push(`${payload}`));
-    void test.broker.publish({ topicName: 'in', payload: '' });
+    void test.broker.publish({ topicName: 'in', payload: '', qos: 0 });
     expect(heard).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
   });
 
   it('sends a last message to the client that it closes, although a delivery hook has published', async () => {
     const onDeliver = ({ topicName }: { topicName: string }) =>
-      void (topicName === 't' && test.broker.publish({ topicName: 'notice', payload: 'audit' }));
+      void (topicName === 't' && test.broker.publish({ topicName: 'notice', payload: 'audit', qos: 0 }));
     await using test = await start({ hooks: { onDeliver } });
     const device = await subscriber(test, '+', { clientId: 'device' });
     test.broker.subscribe('t', () => {
-      void test.broker.publish({ topicName: 'notice', payload: 'goodbye' });
+      void test.broker.publish({ topicName: 'notice', payload: 'goodbye', qos: 0 });
       test.broker.aedes.clients['device']?.close();
     });
     device.publish({ topicName: 't', payload: 'cause' });
@@ -123,15 +123,15 @@ describe('A listener', () => {
 
   it('sends last messages to several clients, although a delivery hook publishes for each', async () => {
     const onDeliver = ({ topicName }: { topicName: string }) =>
-      void (topicName !== 'audit' && test.broker.publish({ topicName: 'audit', payload: topicName }));
+      void (topicName !== 'audit' && test.broker.publish({ topicName: 'audit', payload: topicName, qos: 0 }));
     await using test = await start({ hooks: { onDeliver } });
     const ids = numbers(4);
     const devices = await Promise.all(ids.map((id) => subscriber(test, `notice/${id}`, { clientId: id })));
     test.broker.subscribe('kick', () => {
-      for (const id of ids) void test.broker.publish({ topicName: `notice/${id}`, payload: id });
+      for (const id of ids) void test.broker.publish({ topicName: `notice/${id}`, payload: id, qos: 0 });
       for (const id of ids) test.broker.aedes.clients[id]?.close();
     });
-    await test.broker.publish({ topicName: 'kick', payload: '' });
+    await test.broker.publish({ topicName: 'kick', payload: '', qos: 0 });
     for (const [i, device] of devices.entries()) expect(await drain(test, device)).toEqual([ids[i]]);
   });
 
@@ -143,7 +143,7 @@ describe('A listener', () => {
       test.broker.aedes.clients['device']?.close();
     });
     device.publish({ topicName: 'logout', payload: '' });
-    for (const payload of numbers(5000)) await test.broker.publish({ topicName: 'rows', payload });
+    for (const payload of numbers(5000)) await test.broker.publish({ topicName: 'rows', payload, qos: 0 });
     expect(await drain(test, device)).toEqual(['goodbye']);
   });
 
@@ -154,8 +154,8 @@ describe('A listener', () => {
       hadTurn = true;
     });
     for (let row = 0; row < 5000; row++) {
-      void test.broker.publish({ topicName: 'rows', payload: `first ${row}` });
-      await test.broker.publish({ topicName: 'rows', payload: `second ${row}` });
+      void test.broker.publish({ topicName: 'rows', payload: `first ${row}`, qos: 0 });
+      await test.broker.publish({ topicName: 'rows', payload: `second ${row}`, qos: 0 });
     }
     expect(hadTurn).toBe(true);
   });
@@ -165,9 +165,9 @@ describe('A listener', () => {
     let sent = 0;
     test.broker.subscribe('loop', async () => {
       await Promise.resolve();
-      if (++sent < 1_000_000) await test.broker.publish({ topicName: 'loop', payload: `${sent}` });
+      if (++sent < 1_000_000) await test.broker.publish({ topicName: 'loop', payload: `${sent}`, qos: 0 });
     });
-    void test.broker.publish({ topicName: 'loop', payload: '0' });
+    void test.broker.publish({ topicName: 'loop', payload: '0', qos: 0 });
     await test.connect();
     await test.close();
     await test.idle();
@@ -231,9 +231,9 @@ describe('A listener', () => {
       from.broker.subscribe(
         't',
         ({ payload }) =>
-          heard.push(`${payload}`) < 2000 && to.broker.publish({ topicName: 't', payload: `${heard.length}` }),
+          heard.push(`${payload}`) < 2000 && to.broker.publish({ topicName: 't', payload: `${heard.length}`, qos: 0 }),
       );
-    void one.broker.publish({ topicName: 't', payload: '0' });
+    void one.broker.publish({ topicName: 't', payload: '0', qos: 0 });
     for (const _ of numbers(3)) await one.idle();
     expect(heard).toEqual(numbers(2000));
   });
@@ -360,7 +360,7 @@ describe('A delivery hook', () => {
     let refused: Promise<void> | undefined;
     let closed: Promise<void> | undefined;
     await using test = await startWithHook(({ broker }) => {
-      refused = broker.publish({ topicName: '#', payload: '' });
+      refused = broker.publish({ topicName: '#', payload: '', qos: 0 });
       closed = broker.close();
     });
     const device = await subscriber(test, 'orders', persistent('device'));
@@ -564,7 +564,7 @@ it('Any number of subscribe() and unsubscribe() calls for one client succeeds', 
       errors.filter(Boolean),
     );
   const publishAll = () =>
-    Promise.all(topics.map((topicName) => test.broker.publish({ topicName, payload: topicName })));
+    Promise.all(topics.map((topicName) => test.broker.publish({ topicName, payload: topicName, qos: 0 })));
   expect(await all((topic, done) => client?.subscribe({ topic, qos: 1 }, done))).toEqual([]);
   await publishAll();
   expect(await drain(test, device)).toEqual(topics);

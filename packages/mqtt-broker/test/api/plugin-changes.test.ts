@@ -124,7 +124,12 @@ describe('a message', () => {
     client.publish({ topicName: 't', payload: LARGE, properties: { contentType: 'text' } });
     await client.receive('publish');
     const [payload, correlationData] = [Buffer.from(LARGE), Buffer.from('id')];
-    await broker.broker.publish({ topicName: 't', payload, properties: { contentType: 'text', correlationData } });
+    await broker.broker.publish({
+      topicName: 't',
+      payload,
+      properties: { contentType: 'text', correlationData },
+      qos: 0,
+    });
     await client.receive('publish');
     for (const reused of [payload, correlationData]) reused.fill(0);
     expect(kept).toHaveLength(3);

@@ -15,7 +15,7 @@ const LOOPS: Record<string, (aedes: Aedes, again: () => boolean) => unknown> = {
   'subscribe()': (aedes, again) => aedes.subscribe('t', () => again() && aedes.publish(PACKET)),
   'a fan-out': (aedes, again) => aedes.subscribe('t', () => [1, 2].map(() => again() && aedes.publish(PACKET))),
   'aedes.broker': ({ broker }, again) =>
-    broker.subscribe('t', () => again() && broker.publish({ topicName: 't', payload: '' })),
+    broker.subscribe('t', () => again() && broker.publish({ topicName: 't', payload: '', qos: 0 })),
   authorizeForward: (aedes, again) => {
     aedes.authorizeForward = (client) => (again() && client.publish(Object(PACKET), () => {})) || null;
   },

@@ -292,7 +292,7 @@ describe('while a client connects', () => {
     });
     const client = await broker.connect();
     for (const topicName of ['secret/key', 'open/door'])
-      await broker.broker.publish({ topicName, payload: Buffer.from('value') });
+      await broker.broker.publish({ topicName, payload: Buffer.from('value'), qos: 0 });
     expect((await client.receive('publish')).topicName).toBe('open/door');
   });
 });

@@ -102,7 +102,7 @@ describe('The bridge flag', () => {
       return client;
     };
     await connectAndRetain('earlier'); // the site may have changed it since, and dropped the change
-    await broker.broker.publish({ topicName: 'central', payload: 'on', retain: true });
+    await broker.broker.publish({ topicName: 'central', payload: 'on', retain: true, qos: 0 });
     const client = await connectAndRetain('current');
     await client.subscribe('#', { noLocal: version === 5 });
     await broker.idle();

@@ -122,7 +122,7 @@ describe('Rewritten topics', () => {
     expect((await device.subscribe(['old/1', 'old/secret/1', 'old/#', 'elsewhere/1'])).reasonCodes).toEqual([
       0, 0x87, 0, 0,
     ]);
-    for (const topicName of ['new/2', 'new/secret/2']) await broker.broker.publish({ topicName, payload: '' });
+    for (const topicName of ['new/2', 'new/secret/2']) await broker.broker.publish({ topicName, payload: '', qos: 0 });
     await broker.idle();
     expect(seenBy(device)).toEqual(['new/2 ']); // the readable part of old/#
   });

@@ -125,7 +125,7 @@ describe('Subscriptions', () => {
     }
     await using small = await start(MiB);
     const gateway = await small.connect(persistent('gateway'));
-    await small.broker.publish({ topicName: 'gateway/499/state', payload: 'last' });
+    await small.broker.publish({ topicName: 'gateway/499/state', payload: 'last', qos: 0 });
     expect((await gateway.receive('publish')).payload.toString()).toBe('last');
     expect([await granted(gateway, filters), await granted(gateway, ['more'])]).toEqual([500, 0]);
   });

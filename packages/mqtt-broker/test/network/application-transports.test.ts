@@ -35,7 +35,7 @@ describe('attachWebSocket()', () => {
     const port = await portOf(server);
     const client = await mqtt.connectAsync(`ws://127.0.0.1:${port}/live?token=1`, once0);
     await client.subscribeAsync('a');
-    await broker.publish({ topicName: 'a', payload: '1' });
+    await broker.publish({ topicName: 'a', payload: '1', qos: 0 });
     expect(String((await nextEvent(client, 'message'))[1])).toBe('1');
     expect(await (await fetch(`http://127.0.0.1:${port}/live`)).text()).toBe('a page');
 
@@ -147,7 +147,7 @@ describe('acceptStream()', () => {
     while (!Buffer.concat(held).includes('9003000100', 'hex')) await finishWrite(); // SUBACK
     const payloads = Array.from({ length: 20 }, (_, n) => `<${n}>`);
     for (const [n, payload] of payloads.entries()) {
-      await broker.publish({ topicName: 'a', payload });
+      await broker.publish({ topicName: 'a', payload, qos: 0 });
       await (n % 2 === 0 ? nextTurn() : finishWrite()); // the stream falls behind, so the broker queues bytes
     }
     while (!Buffer.concat(held).includes('<19>')) await finishWrite();

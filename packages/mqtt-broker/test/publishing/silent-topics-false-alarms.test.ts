@@ -36,15 +36,15 @@ describe('[alone: advances the clock by minutes or hours]', () => {
 
   it('deleting a retained message does not start a watch', async () => {
     await using broker = await start('10s');
-    await broker.broker.publish({ topicName, payload: '', retain: true });
+    await broker.broker.publish({ topicName, payload: '', retain: true, qos: 0 });
     await broker.advance('20s');
     expect(silent(broker)).toBe(0);
   });
 
   it('a message counts in the second in which its retained message was deleted', async () => {
     await using broker = await start('10s');
-    await broker.broker.publish({ topicName, payload: '', retain: true });
-    await broker.broker.publish({ topicName, payload: '1', retain: true });
+    await broker.broker.publish({ topicName, payload: '', retain: true, qos: 0 });
+    await broker.broker.publish({ topicName, payload: '1', retain: true, qos: 0 });
     await broker.advance('20s');
     expect(silent(broker)).toBe(1);
   });
@@ -52,7 +52,7 @@ describe('[alone: advances the clock by minutes or hours]', () => {
   it.each(['restart', 'kill'] as const)('a configured limit tolerates one message missed in a %s', async (stop) => {
     await using broker = await start('70m');
     for (const minutes of [60, 59]) {
-      await broker.broker.publish({ topicName, payload: '1' });
+      await broker.broker.publish({ topicName, payload: '1', qos: 0 });
       await passMinutes(broker, minutes);
     }
     await broker[stop]();

@@ -78,8 +78,8 @@ it('A large fan-out at QoS 0 reaches the subscribers whose copy can be encoded',
   for (let n = 0; n < 100; n++) clients.push(await test.connect({ version: n % 2 === 0 ? 5 : 4 }));
   for (const client of clients) await client.subscribe('t');
   breakEncoder();
-  await test.broker.publish({ topicName: 't', payload: 'odd', ...UNENCODABLE });
-  await test.broker.publish({ topicName: 't', payload: 'after' });
+  await test.broker.publish({ topicName: 't', payload: 'odd', ...UNENCODABLE, qos: 0 });
+  await test.broker.publish({ topicName: 't', payload: 'after', qos: 0 });
   await test.idle();
   expect(clients.map(payloadsOf)).toEqual(clients.map(({ version }) => (version === 5 ? ['after'] : ['odd', 'after'])));
   expect(test.broker.stats.messagesDropped).toMatchObject({ tooLarge: 50 });
