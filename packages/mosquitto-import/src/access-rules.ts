@@ -19,18 +19,6 @@ export interface Permission {
 }
 
 /**
- * If no rule matches, RobustMQ lets each client publish its bridge state under $SYS. Mosquitto requires a permission
- * for that, so the import appends this rule.
- */
-export const DENY_STATE: Permission = {
-  permission: 'deny',
-  action: 'publish',
-  username: undefined,
-  topic: '$SYS/#',
-  source: undefined,
-};
-
-/**
  * In Mosquitto, a topic that starts with $ is matched only by a filter that starts with $. In RobustMQ, `deny #`
  * matches such a topic too. So the rules for $ topics come first.
  */

@@ -2,7 +2,7 @@
 // user. So each user, and the anonymous clients, get the rule set of the listeners where they can connect. If those
 // differ, the first one with rules applies, and a listener with other rules stays closed.
 
-import { DENY_STATE, dollarTopicsFirst, type Permission, ruleLines, USERNAME } from './access-rules.js';
+import { dollarTopicsFirst, type Permission, ruleLines, USERNAME } from './access-rules.js';
 import type { Conversion } from './conversion.js';
 import type { DynamicAccess } from './dynamic-security.js';
 import type { Candidate } from './listener-policy.js';
@@ -51,7 +51,7 @@ export function convertRules(all: readonly ListenerAccess[], conversion: Convers
     ...dollarTopicsFirst(permissionsOf(username, rules)),
     ...(needsDenial ? everything('deny', username) : []),
   ]);
-  const lines = ruleLines([...own, ...dollarTopicsFirst(permissions), DENY_STATE], report);
+  const lines = ruleLines([...own, ...dollarTopicsFirst(permissions)], report);
   settings.set('mqtt.acl.default', 'deny');
   settings.set('mqtt.acl.rules', lines);
   report.add('imported', counted(lines.length, 'access rule'));

@@ -176,12 +176,7 @@ describe('per_listener_settings', () => {
     const { listeners, auth, acl, users } = await twoListeners('allow_anonymous true', `${USERS}\nacl_file DIR/acl`);
     expect([auth.anonymous, users]).toEqual(['nowhere', ['ann', 'bob']]);
     expect([listeners.tcp.auth, listeners.ws.auth]).toEqual([{ anonymous: 'everywhere', order: [] }, {}]);
-    expect(acl.rules).toEqual([
-      'allow all user="" $SYS/#',
-      'allow all user="" #',
-      'allow subscribe user=ann a/#',
-      'deny publish $SYS/#',
-    ]);
+    expect(acl.rules).toEqual(['allow all user="" $SYS/#', 'allow all user="" #', 'allow subscribe user=ann a/#']);
   });
 
   it('gives the users of each listener the rules of that listener', async () => {
@@ -195,7 +190,6 @@ describe('per_listener_settings', () => {
       'deny all user=eve $SYS/#',
       'deny all user=eve #',
       'allow subscribe a',
-      'deny publish $SYS/#',
     ]);
   });
 
@@ -269,14 +263,13 @@ describe('users and rules', () => {
       'allow all user=ann a/#',
       'deny all +/locked',
       'allow all ${username}/#',
-      'deny publish $SYS/#',
     ]);
   });
 
   it('widens a denial and drops a permission that no rule can express', async () => {
     const acl = 'user ann\ntopic deny a/${username}\ntopic b/${clientid}\ntopic read\tc\n';
     const result = await imported(`${USERS}\nacl_file DIR/acl`, { acl });
-    expect(result.acl.rules).toEqual(['deny all user=ann a/+', 'deny publish $SYS/#']);
+    expect(result.acl.rules).toEqual(['deny all user=ann a/+']);
     for (const number of [2, 3, 4]) expect(result.output).toContain(`acl:${number}: `);
   });
 

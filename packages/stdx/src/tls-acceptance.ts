@@ -1,7 +1,7 @@
 // The acceptance step of all TLS files. Only OpenSSL validates certificate paths, so a problem is a defect that is
 // certain without a path, or a real handshake that fails. Anything less certain is a warning.
 
-import { X509Certificate } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
 import { Duplex, PassThrough } from 'node:stream';
 import { checkServerIdentity, connect, createServer, type TLSSocket } from 'node:tls';
 import { describePartExpiry } from './certificate-expiry-warnings.js';
@@ -56,6 +56,9 @@ export class TlsAcceptance {
   readonly #files: AcceptedFiles;
   readonly #chains: readonly (readonly Certificate[])[];
   readonly #authorities: readonly Certificate[];
+  readonly #authorityIds: ReadonlyMap<CertificateId, string>;
+  /** Identifies each CA by its name and key, which a renewal keeps. @internal */
+  readonly authorityIds: readonly string[];
   readonly #lists: readonly RevocationList[];
   /** The lists that each of the CAs has signed. */
   readonly #signed: ReadonlyMap<Certificate, readonly RevocationList[]>;
@@ -69,6 +72,8 @@ export class TlsAcceptance {
     this.#files = files;
     this.#chains = certificates.map(certificatesIn);
     this.#authorities = ca ? certificatesIn(ca) : [];
+    this.#authorityIds = new Map(this.#authorities.map((one) => [one.id, authorityIdOf(one)]));
+    this.authorityIds = [...this.#authorityIds.values()];
     const parts = crl ? partsOfPem(crl.pem).filter(({ kind }) => kind === 'revocation list') : [];
     this.#lists = parts.map((part) => new RevocationList(part));
     const complete = this.#lists.filter(({ isDelta }) => !isDelta);
@@ -249,6 +254,11 @@ export class TlsAcceptance {
     return [...found].slice(1);
   }
 
+  /** Returns the `authorityIds` of those results of issuersOf() that are in the CA file. @internal */
+  authorityIdsAmong(issuers: readonly CertificateId[]): string[] {
+    return issuers.flatMap((id) => this.#authorityIds.get(id) ?? []);
+  }
+
   /** Whether some of the CAs may have signed each other. @internal */
   hasIssuerCycle(): boolean {
     let left = this.#authorities.filter(({ x509 }) => !x509.checkIssued(x509));
@@ -350,6 +360,16 @@ const namesIn = (der: Buffer): Names => ({
 
 const namesIssuer = ({ issuer, issuerKey }: Omit<CertificateId, 'serial'>, { subject, subjectKey }: Names): boolean =>
   issuer === subject && (!issuerKey || !subjectKey || issuerKey === subjectKey);
+
+function authorityIdOf({ subject, x509 }: Certificate): string {
+  const hash = createHash('sha256').update(subject);
+  try {
+    hash.update(x509.publicKey.export({ type: 'spki', format: 'der' }));
+  } catch {
+    hash.update(x509.raw); // a type of key that OpenSSL does not know
+  }
+  return hash.digest('base64').slice(0, 16);
+}
 
 const isRoot = ({ id, subject, part }: Certificate): boolean =>
   id.issuer === subject || part.pem.includes('BEGIN TRUSTED');

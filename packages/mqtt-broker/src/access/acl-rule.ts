@@ -89,7 +89,7 @@ export function allowRuleFor(clientId: string, action: AclRule['action'], topic:
   return `allow ${action}${user} client=${quoteName(clientId)} ${quoteTopic(topic, 'plain')}`;
 }
 
-function quoteName(name: string): string {
+export function quoteName(name: string): string {
   const quote = name.includes('"') ? "'" : '"';
   return /^[\w.:@/-]+(?<!:)$/.test(name) ? name : quote + name + quote;
 }

@@ -45,8 +45,10 @@ export function isReserved(topicName: string): boolean {
  * there by default.
  */
 export function isOwnState(clientId: string, topicName: string): boolean {
-  return topicName.startsWith(STATES) && topicName === `${STATES}${clientId}/state`;
+  return topicName.startsWith(STATES) && topicName === stateTopicOf(clientId);
 }
+
+export const stateTopicOf = (clientId: string): string => `${STATES}${clientId}/state`;
 
 /** Returns whether the client may not publish to this topic, whatever the access rules say. */
 export const isReservedFrom = (clientId: string, topicName: string): boolean =>

@@ -30,7 +30,7 @@ const keySet = (...keys: object[]) => JSON.stringify({ keys });
 const SECRET = Buffer.from('a-secret-of-more-than-thirty-two-bytes');
 
 const sign = (key: KeyObject | Buffer, { kid = 'a', ...claims }: Record<string, unknown> = {}) =>
-  new SignJWT({ sub: 'ann', exp: 2 ** 32, ...claims })
+  new SignJWT({ sub: 'ann', aud: 'mqtt', exp: 2 ** 32, ...claims })
     .setProtectedHeader({ alg: Buffer.isBuffer(key) ? 'HS256' : 'ES256', kid: String(kid) })
     .sign(key);
 
@@ -111,7 +111,7 @@ describe('The keys of an issuer', () => {
       response.writeHead(isDown ? status : 200).end(isDown ? '<html>' : keySet({ ...first.jwk, kid: 'a' }));
     });
     const clock = new ManualClock();
-    const jwt = await JwtAuthenticator.open({ jwksUrl: served.url, algorithms: ['ES256'] }, clock);
+    const jwt = await JwtAuthenticator.open({ jwksUrl: served.url, audience: 'mqtt', algorithms: ['ES256'] }, clock);
     jwt.close(); // stops the background refresh, so that only logins fetch
     const token = sign(first.privateKey);
     expect(await logIn(jwt, token)).toMatchObject(ACCEPTED);
@@ -134,7 +134,10 @@ it.each(['file', 'URL'])(
     let keys = keySet(first.jwk, second.jwk);
     await writeFile(keyFile, keys);
     await using served = await serve((_request, response) => response.end(keys));
-    const jwt = { algorithms: ['ES256'], ...(source === 'file' ? { keyFile } : { jwksUrl: served.url }) };
+    const jwt = {
+      algorithms: ['ES256'],
+      ...(source === 'file' ? { keyFile } : { jwksUrl: served.url, audience: 'mqtt' }),
+    };
     await using broker = await TestBroker.start({ auth: { jwt } });
     const password = await sign(first.privateKey);
     const revoked = await broker.connect({ username: 'ann', password });

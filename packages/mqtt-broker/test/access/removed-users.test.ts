@@ -115,7 +115,7 @@ describe('Changing a password', () => {
     await using broker = await TestBroker.start({ meta });
     const [ann, bob] = [await broker.connect(login('ann')), await broker.connect(login('bob'))];
     await store.setUser('ann', 'secret');
-    await store.setRole('ann', 'view');
+    await store.setRole('ann', 'operate');
     await store.setUser('ann', 'second', { connections: 'keep' });
     await broker.idle();
     expect(ann.isOpen).toBe(true);

@@ -184,7 +184,7 @@ it('The functions that start a broker name a wrong option', async () => {
     { port: 0, host: '127.0.0.1', signal, sysIntervalMs: 0, metrics: nullMetrics },
     { listeners: [{ kind: 'ws', port: 0, path: '/m', name: 'web', connectionsMax: 5, trustedProxies: ['::1'] }] },
     { auth: { anonymous: 'nowhere', http, acl: { rules: ['allow all #'], default: 'deny', http } } },
-    { auth: { jwt: { jwksUrl: http.url, algorithms: ['RS256'], usernameClaim: 'sub' } } },
+    { auth: { jwt: { jwksUrl: http.url, audience: 'mqtt', algorithms: ['RS256'], usernameClaim: 'sub' } } },
     { limits: { connectionsMax: 5 }, checks: { keep_alive: 'warn' }, flapping: { banMs: 1000 } },
     {
       engine: { tenant: 't', inflightMax: 5, watch: ['a/#'], storageRules: [{ storage: 'default', topicFilter: 'a' }] },

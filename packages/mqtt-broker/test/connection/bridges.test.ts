@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { AccessStore } from '../../src/access/index.js';
-import { ReasonCode } from '../../src/index.js';
 import { TestBroker } from '../../src/testing/index.js';
 
 const STATE = '$SYS/broker/connection/home/state';
@@ -12,8 +12,8 @@ const stateWill = { topicName: STATE, payload: Buffer.from('0'), qos: 1, retain:
 describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (version) => {
   const bridge = version !== 5; // MQTT 5 has subscription options instead of the flag
 
-  it.each([{}, { auth: { acl: { rules: ['allow all sensors/#'] } } }])(
-    'publishes its connection state to its own topic, regardless of other rules: %j',
+  it.each([{}, { auth: { acl: { rules: [`allow publish $SYS/broker/connection/\${clientid}/state`] } } }])(
+    'publishes its connection state to its own topic: %j',
     async (options) => {
       await using broker = await TestBroker.start({ meta: createMemoryMeta(), ...options });
       const client = await broker.connect({ version, bridge, clientId: 'home', will: stateWill });
@@ -26,6 +26,22 @@ describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (versi
       expect(seen).toEqual(['0']);
     },
   );
+
+  it.each(['allow all #', 'deny publish $SYS/#'])('connects without its will and its state under %s', async (rule) => {
+    const warnings: unknown[] = [];
+    const note = (...line: unknown[]) => void warnings.push(line.at(-1));
+    const logger = { ...nullLogger, info: note, warn: note, child: () => logger };
+    await using broker = await TestBroker.start({ logger, auth: { acl: { rules: [rule] } } });
+    const seen: string[] = [];
+    broker.broker.subscribe(STATE, ({ payload }) => void seen.push(payload.toString()));
+    const client = await broker.connect({ version, clientId: 'home', will: stateWill });
+    client.publish({ topicName: STATE, payload: '1', qos: 1, retain: true });
+    await client.receive('puback');
+    client.link.cut();
+    await broker.idle();
+    expect(seen).toEqual([]);
+    expect(warnings).toContainEqual(expect.stringMatching(/without its will.*allow publish .*\/state/));
+  });
 
   it('retains its state for later subscribers, also across a broker restart', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
@@ -50,13 +66,6 @@ it('A bridge removes or replaces the state that the application has published fo
     retained.push(broker.broker.stats.retainedMessages);
   }
   expect(retained).toEqual([0, 1]); // the state counts toward no limit
-});
-
-it('A rule that names its state topic denies a bridge', async () => {
-  const auth = { acl: { rules: ['deny publish $SYS/broker/connection/#'] } };
-  await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth });
-  const connack = await broker.open().connect({ clientId: 'home', will: stateWill });
-  expect(connack.reasonCode).toBe(ReasonCode.notAuthorized);
 });
 
 it('A client with the bridge flag connects without its will if its state topic is denied', async () => {

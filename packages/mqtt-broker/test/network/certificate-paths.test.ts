@@ -52,7 +52,8 @@ async function start(
   const write = (given: Files) =>
     Promise.all(Object.entries(given).map(([name, parts]) => writeFile(paths[name as keyof Files], bundle(parts))));
   await write({ ...WORKING, ...files });
-  const tls = { certificates: [{ cert: paths.cert, key: paths.key }], ca: paths.ca, crl: paths.crl, clientCertificate };
+  const crl = files.crl?.length === 0 ? undefined : paths.crl;
+  const tls = { certificates: [{ cert: paths.cert, key: paths.key }], ca: paths.ca, crl, clientCertificate };
   const warnings: unknown[] = [];
   const logger = { ...nullLogger, warn: (...line: unknown[]) => void warnings.push(line.at(-1)), child: () => logger };
   const broker = await createRunningBroker({
@@ -174,15 +175,39 @@ describe('a revocation', () => {
     expect((await slow).isAdmitted).toBe(false);
   });
 
-  it('that OpenSSL does not apply closes nothing, and neither does the removal of a CA', async () => {
+  it('that OpenSSL does not apply closes nothing', async () => {
     const reissued = await authority('issuer', { by: root, keyOf: issuer });
     const lists = [issuerList, await list(issuer, [device], { isForCas: true })];
     await using rig = await start({ ca: [root, reissued], crl: [rootList, ...lists] });
     const open = await login(rig.port, [device, issuer]);
     await rig.reload({ crl: [await list(root, [issuer]), ...lists] });
     expect(await rig.admits(device, issuer)).toBe(true);
+    expect(await open.isOpen()).toBe(true);
+  });
+});
+
+describe.each([true, false])('a change of the CA file (revocation lists: %s)', (hasLists) => {
+  const crl = async () => (hasLists ? [rootList, issuerList, await list(otherRoot)] : []);
+
+  it.each([[[root]], [[root, issuer]]])('closes the clients of a removed CA, and no others (%#)', async (removed) => {
+    await using rig = await start({ ca: [...removed, otherRoot], crl: await crl() });
+    const first = await login(rig.port, [device, issuer]);
+    const resumed = await login(rig.port, [device, issuer], { session: await first.session });
+    const other = await login(rig.port, [await certificate('other', { by: otherRoot })]);
+    expect([resumed.socket.isSessionReused(), resumed.isAdmitted]).toEqual([true, true]);
     await rig.reload({ ca: [otherRoot] });
-    expect([await rig.admits(device, issuer), await open.isOpen()]).toEqual([false, true]);
+    await Promise.all([first.closed, resumed.closed]);
+    expect(await other.isOpen()).toBe(true);
+    await rig.reload({ ca: [...removed, otherRoot] });
+    expect(await rig.admits(device, issuer)).toBe(true);
+  });
+
+  it('closes nothing if a CA is renewed with its key, or another is added or removed', async () => {
+    await using rig = await start({ ca: [root], crl: await crl() });
+    const open = await login(rig.port, [device, issuer]);
+    const renewed = await authority('root', { keyOf: root });
+    for (const ca of [[renewed, otherRoot], [renewed]]) await rig.reload({ ca });
+    expect(await open.isOpen()).toBe(true);
   });
 });
 

@@ -3,12 +3,12 @@
 import type { Socket } from 'node:net';
 import type { PeerCertificate as Presented, Server, TLSSocket } from 'node:tls';
 import type { Clock } from '@robustmq/stdx/clock';
-import { certificateIdOf } from '@robustmq/stdx/revocation-lists';
+import { type CertificateId, certificateIdOf } from '@robustmq/stdx/revocation-lists';
 import type { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
 import type { Handshake } from './lockout-detector.js';
 import { acceptedSocketOf } from './socket-acceptor.js';
 import { refusedHandshakes } from './tls-handshake-errors.js';
-import type { ListsInForce, PeerCertificate, VerifiedChain } from './transport.js';
+import type { ListsInForce, PeerAddress, VerifiedChain } from './transport.js';
 
 /** The files with which OpenSSL verifies a handshake: those in use when it began. */
 export interface Verifier extends ListsInForce {
@@ -33,7 +33,7 @@ interface HandshakeState {
   presented?: Presented | undefined;
 }
 
-type CertificateVerdict = PeerCertificate | 'untrusted' | undefined;
+type CertificateVerdict = Pick<PeerAddress, 'certificate' | 'trustedBy'> | 'untrusted' | undefined;
 
 /** The state of each running handshake, by TCP socket. */
 const handshakes = new WeakMap<Socket, HandshakeState>();
@@ -98,11 +98,21 @@ function verdictOn(socket: TLSSocket, state: HandshakeState | undefined, clock: 
   }
   if (!socket.authorized) return 'untrusted';
   const commonName: unknown = presented.subject?.CN; // an array if there are several; then none is used
-  return {
+  const certificate = {
     commonName: typeof commonName === 'string' ? commonName : undefined,
     alternativeNames: alternativeNames(presented.subjectaltname || undefined),
     fingerprint: presented.fingerprint256,
-    ...(verifier?.checksRevocation && { chain: verifiedChain(socket, presented, verifier) }),
+  };
+  if (verifier === undefined) return { certificate };
+  const id = certificateIdOf(presented.raw);
+  const issuers = issuersOf(socket, id, verifier);
+  // If its path is unknown, the client must reconnect after the removal of any CA, so that OpenSSL decides.
+  const known = verifier.acceptance.authorityIdsAmong(issuers ?? []);
+  return {
+    certificate: verifier.checksRevocation
+      ? { ...certificate, chain: verifiedChain(id, issuers, verifier) }
+      : certificate,
+    trustedBy: known.length > 0 ? known : verifier.acceptance.authorityIds,
   };
 }
 
@@ -113,13 +123,20 @@ function presentedBy(socket: TLSSocket): Presented | undefined {
 
 const hasExpired = (presented: Presented, clock: Clock): boolean => Date.parse(presented.valid_to) < clock.wallTime();
 
-function verifiedChain(socket: TLSSocket, { raw }: Presented, verifier: Verifier): VerifiedChain {
-  const { acceptance, version, lists } = verifier;
-  const id = certificateIdOf(raw);
-  const known = acceptance.issuersOf(id);
+/** Returns undefined if only the client has the issuers, because a resumed session does not include them. */
+function issuersOf(socket: TLSSocket, id: CertificateId, verifier: Verifier): CertificateId[] | undefined {
+  const known = verifier.acceptance.issuersOf(id);
+  if (known.length > 0) return known;
+  return socket.isSessionReused() ? undefined : verifier.acceptance.issuersOf(id, sentIssuers(socket, verifier));
+}
+
+function verifiedChain(
+  id: CertificateId,
+  issuers: readonly CertificateId[] | undefined,
+  { version, lists }: Verifier,
+): VerifiedChain {
   const chain = { version, id, overruled: lists.filter((list) => list.has(id)).map(({ digest }) => digest) };
-  if (known.length === 0 && socket.isSessionReused()) return chain;
-  const issuers = known.length > 0 ? known : acceptance.issuersOf(id, sentIssuers(socket, verifier));
+  if (issuers === undefined) return chain;
   // A CA that is listed already cannot be on the path that OpenSSL has verified.
   return { ...chain, issuers: issuers.filter((one) => !lists.some((list) => list.has(one))) };
 }

@@ -4,7 +4,7 @@
 
 import type { Server, TLSSocket } from 'node:tls';
 import type { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
-import { pskIdentityOf } from './pre-shared-keys.js';
+import { usedKeyOf } from './pre-shared-keys.js';
 
 export type LoneCertificate = ReturnType<TlsAcceptance['withLostChain']>[number];
 
@@ -51,7 +51,7 @@ export function observeLoneCertificates(server: Server, { certificates, onVerdic
   });
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     const fingerprint = served.get(socket);
-    if (fingerprint === undefined || pskIdentityOf(socket) !== undefined) return;
+    if (fingerprint === undefined || usedKeyOf(socket) !== undefined) return;
     const onData = (chunk: Buffer): void => {
       if (!REQUEST_FIRST_BYTES.includes(chunk[0] ?? -1)) return;
       socket.off('data', onData);

@@ -7,7 +7,7 @@
 //   - Session resumption is disabled, because a resumed session has no identity and would outlive the removal of its
 //     key.
 
-import { constants } from 'node:crypto';
+import { constants, createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { DEFAULT_CIPHERS, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import type { RefusalMessage } from '../../limits/refused-connection-log.js';
@@ -72,23 +72,27 @@ export function parsePskFile(text: string, file: string): PreSharedKeys {
 }
 
 /** The identity that each socket offered last. */
-const offers = new WeakMap<Socket, { readonly identity: string; readonly isKnown: boolean }>();
+const offers = new WeakMap<Socket, { readonly identity: string; readonly key: Buffer | undefined }>();
 
 /** Implements the server's `pskCallback`. */
 export function keyFor(keys: PreSharedKeys, socket: TLSSocket, identity: string): Buffer | null {
   const key = keys.get(identity);
-  offers.set(socket, { identity, isKnown: key !== undefined });
+  offers.set(socket, { identity, key });
   return key ?? null;
 }
 
-/** Returns the identity that a completed handshake authenticated, if any. */
-export function pskIdentityOf(socket: TLSSocket): string | undefined {
+/** Identifies an entry of the key file in every process, without the key itself. */
+export const keyIdOf = (identity: string, key: Buffer): string =>
+  createHash('sha256').update(`${identity}\0`).update(key).digest('base64').slice(0, 16);
+
+/** Returns the entry that a completed handshake authenticated, if any. */
+export function usedKeyOf(socket: TLSSocket): { readonly identity: string; readonly id: string } | undefined {
   const offer = offers.get(socket);
-  if (offer?.isKnown !== true) return undefined;
+  if (offer?.key === undefined) return undefined;
   // OpenSSL reports a TLS 1.3 PSK handshake as a resumed session.
   const isUsed =
     socket.getProtocol() === 'TLSv1.3' ? socket.isSessionReused() : socket.getCipher().standardName.includes('_PSK_');
-  return isUsed ? offer.identity : undefined;
+  return isUsed ? { identity: offer.identity, id: keyIdOf(offer.identity, offer.key) } : undefined;
 }
 
 const WRONG_KEY = ['ERR_SSL_DECRYPTION_FAILED_OR_BAD_RECORD_MAC', 'ERR_SSL_BINDER_DOES_NOT_VERIFY'];
@@ -98,7 +102,7 @@ export function pskFailureOf(socket: Socket, code = ''): RefusalMessage | undefi
   const offer = offers.get(socket);
   if (offer === undefined) return undefined;
   const identity = quoted(offer.identity);
-  if (!offer.isKnown) return { refusedBecause: `its PSK identity ${identity} is not in psk_file` };
+  if (offer.key === undefined) return { refusedBecause: `its PSK identity ${identity} is not in psk_file` };
   return WRONG_KEY.includes(code)
     ? { refusedBecause: `it has a wrong key for the PSK identity ${identity}` }
     : undefined;

@@ -34,6 +34,7 @@ import { readActiveSettings } from '../../settings/stored-settings.js';
 import { assertKeepsRules, readRulesRecord } from '../../settings/vanished-rules.js';
 import { explainUnreachable } from '../meta/meta-role.js';
 import { checkRedis, withSetting } from '../storage/open-storages.js';
+import { missingAudience } from './broker-options.js';
 import { filesInUrl, warningLogger } from './configuration-warnings.js';
 import { checkPlugins } from './plugins.js';
 import { validateSettings } from './validate-settings.js';
@@ -113,6 +114,8 @@ export async function checkConfig(
         else if (kind === 'unusableTls') onTlsProblem(message);
         else if (one === loaded) problems.push(message);
         else if (!problems.includes(message)) problems.push(`with the stored configuration: ${message}`);
+    const ofAudience = missingAudience(config.mqtt.auth);
+    if (ofAudience !== undefined && warnings.delete(ofAudience)) problems.push(ofAudience);
     await check(() =>
       checkPlugins(
         loaded,

@@ -9,7 +9,7 @@ import type { Node } from '../../node/node.js';
 import type { Finding } from '../../settings/findings.js';
 import { checkBridges } from '../bridges/bridge-role.js';
 import { kafkaListeners, kafkaWarnings } from '../listeners/kafka-role.js';
-import { brokerOptions, connectionLimit } from './broker-options.js';
+import { brokerOptions, connectionLimit, missingAudience } from './broker-options.js';
 import { bridgeWarnings, warningLogger } from './configuration-warnings.js';
 
 /** The setting behind each broker option that can have a problem. */
@@ -57,5 +57,7 @@ export async function validateSettings(
   }
   await checkBridges(config, unrunnableBridges).catch((error: unknown) => refuse('bridges', errorMessage(error)));
   for (const warning of [...(await bridgeWarnings(config)), ...kafkaWarnings(config)]) warn(warning);
+  const ofAudience = missingAudience(config.mqtt.auth);
+  if (ofAudience !== undefined) warn(ofAudience);
   return findings;
 }

@@ -1,0 +1,30 @@
+// Logins that are refused although their credentials are valid. The check runs after every method of authentication,
+// and before a session is claimed. It runs again for connected clients when its answer may have changed.
+
+import type { Acl } from './acl.js';
+import { quoteName } from './acl-rule.js';
+import type { ClientIdentity } from './authorizer.js';
+import type { UserSource } from './password-authenticator.js';
+import type { UserRole } from './user-record.js';
+
+/** Such a role promises limited access, so its user must not get what a server without rules allows to all. */
+export const isReadOnly = (role: UserRole | undefined): boolean => role === 'view' || role === 'read';
+
+/** `keyId` is set for a login with a token. `sources` are those of all listeners, because they share the rules. */
+export function whyBarred(
+  client: ClientIdentity,
+  keyId: string | undefined,
+  { acl, sources }: { readonly acl: Acl; readonly sources: readonly UserSource[] },
+): string | undefined {
+  const { username } = client;
+  if (username === undefined) return undefined;
+  for (const source of sources) {
+    // Rules, queues and sessions know a user only by its name, and an issuer may let its users choose theirs.
+    if (keyId !== undefined && source.hashOf(username) !== undefined)
+      return 'its token has the name of a password user, whose permissions it would get: delete or rename that user, or take the name from another claim (mqtt.auth.jwt.username_claim)';
+    const role = source.roleOf?.(username);
+    if (isReadOnly(role) && !acl.grantsAnythingTo(client))
+      return `its user has the role ${role}, and no access rule allows it a topic: give the client a user without that role, or add a rule such as: allow subscribe user=${quoteName(username)} TOPIC. The first rule also denies other clients what no rule allows`;
+  }
+  return undefined;
+}
