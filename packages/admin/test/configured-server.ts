@@ -119,10 +119,16 @@ export class ConfiguredServer implements AsyncDisposable {
   }
 
   /** `outcome` is the exit code, or the code of the error. */
-  async run(line: string, options?: RunOptions): Promise<{ outcome: number | string; text: string }> {
+  async run(
+    line: string | readonly string[],
+    options?: RunOptions,
+  ): Promise<{ outcome: number | string; text: string }> {
     const flags = ['--config', this.#file, '--data-path', this.#dataPath, ...SET.flatMap((one) => ['--set', one])];
     try {
-      const { exitCode, lines, remarks } = await runCommand([...line.split(' '), ...flags], options);
+      const { exitCode, lines, remarks } = await runCommand(
+        [...(typeof line === 'string' ? line.split(' ') : line), ...flags],
+        options,
+      );
       return { outcome: exitCode, text: [...lines, ...remarks].join('\n') };
     } catch (error) {
       if (!(error instanceof RuntimeError)) throw error;

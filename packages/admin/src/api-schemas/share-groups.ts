@@ -54,7 +54,12 @@ export const QUEUE_FIELDS = {
   maxDeliveries: z.number().nullish(),
   maxInflight: z.number().nullish(),
   retryDelayMs: z.number().nullish(),
-  consumers: z.array(z.string()).nullish().describe('The users who may consume.'),
+  consumers: z
+    .array(z.string())
+    .nullish()
+    .describe(
+      'The users who may consume, or `["*"]` for every reader. Required for a new queue if there are access rules.',
+    ),
   jobProperties: z
     .boolean()
     .nullish()

@@ -23,6 +23,8 @@ import { presentWarnings } from './user-name-warnings.js';
 const CHANGES_MAX = 100;
 /** With more rule sets, the warnings come from the index of a broker, which may lag the metadata by a moment. */
 const SETS_READ_MAX = 500;
+/** An error explains at most this many defeated deny rules. */
+const DEFEATS_MAX = 5;
 
 const name = z.string().describe('The name of the rule set.');
 
@@ -62,7 +64,8 @@ async function findRuleSet(id: { name: string }, { meta }: Context<'metadata'>):
 }
 
 export const setRuleSet = defineOperation({
-  summary: 'Adds or replaces a set of access rules',
+  summary:
+    'Adds or replaces a set of access rules. If an earlier rule defeats one of its deny rules, the set is stored, and the response is 409',
   method: 'PUT',
   path: '/authorization/rules/{name}',
   role: 'admin',
@@ -79,10 +82,19 @@ export const setRuleSet = defineOperation({
   run: async (set, context) => {
     await checkRules(set, context);
     const warnings = await warningsOf(set, context);
+    const defeated = await defeatedIn(set, context);
     await new AccessStore(await context.meta()).setRules(set.name, set.rules).catch(asInvalidField('rules'));
+    if (defeated.length > 0) {
+      // A script that sees a success would take the access for revoked.
+      await context.audit(describeChange(set));
+      const more = defeated.length > DEFEATS_MAX ? ` The same holds for other rules, which \`acls try\` names.` : '';
+      throw conflict(
+        `The rule set ${set.name} was stored, but ${defeated.slice(0, DEFEATS_MAX).join('; and ')}.${more}`,
+      );
+    }
     return { message: `${set.name}: ${plural(set.rules.length, 'rule')} applied on all nodes.`, warnings };
   },
-  audit: (set) => `set the rule set ${set.name}: ${set.rules.length === 0 ? 'none' : set.rules.join('; ')}`,
+  audit: (set) => describeChange(set),
 });
 
 const createRuleSet = defineOperation({
@@ -118,6 +130,9 @@ export const deleteRuleSet = defineOperation({
   },
   audit: (input) => `removed the rule set ${input.name}`,
 });
+
+const describeChange = ({ name, rules }: RuleSet): string =>
+  `set the rule set ${name}: ${rules.length === 0 ? 'none' : rules.join('; ')}`;
 
 const noRuleSet = (set: string) => notFound(`Rule set ${set} not found.`);
 
@@ -171,6 +186,15 @@ async function warningsOf(change: RuleSet, context: Context<'cluster'>): Promise
   const isLarge = (await store.count('rule sets')) > SETS_READ_MAX;
   const [ofBroker] = isLarge ? (await context.cluster.query('rule warnings', change)).answers : [];
   return presentWarnings([ofDefault, ...(ofBroker?.warnings ?? (await store.ruleWarnings(acl.rules, change)))]);
+}
+
+/** Explains the deny rules of the set that an earlier rule defeats. */
+async function defeatedIn(set: RuleSet, context: Context<'cluster'>): Promise<string[]> {
+  if (!set.rules.some((rule) => rule.includes('deny'))) return [];
+  const store = new AccessStore(await context.meta());
+  const isLarge = (await store.count('rule sets')) > SETS_READ_MAX;
+  const [ofBroker] = isLarge ? (await context.cluster.query('rule warnings', set)).answers : [];
+  return ofBroker?.defeated ?? (await store.defeatedDenials((await mqttSettingsOf(context)).acl.rules, set));
 }
 
 /** Evaluates the rules on every node against that node's clients. */

@@ -3,8 +3,8 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { shadowedEntry } from '../protocol/config-entry-parser.js';
-import { covers } from '../protocol/topic-filter.js';
-import { type AclRule, claimsIn, filterFor, type PlainNames } from './acl-rule.js';
+import { covers, overlaps } from '../protocol/topic-filter.js';
+import { type AclRule, claimsIn, filterFor, type PlainNames, widestOf } from './acl-rule.js';
 import type { RuleEntry } from './acl-rule-index.js';
 import { compareEntries, RuleTable } from './acl-rule-table.js';
 import { isPlainLevel } from './topic-placeholders.js';
@@ -28,6 +28,16 @@ export function storedRuleWarnings(table: RuleTable, name: string | undefined, c
   const mayInvolve = name === undefined ? () => true : subjectFilter(table.rulesOf(name));
   const isWanted = ({ set }: RuleEntry): boolean => set !== undefined && set === (name ?? set);
   return firstWarnings(table, clock, (entry) => (mayInvolve(entry.rule) ? warningsOf(entry, table, isWanted) : []));
+}
+
+/** Explains up to 100 deny rules of the named set that an earlier allow rule defeats. Runs in time slices. */
+export async function defeatedDenials(table: RuleTable, name: string, clock: Clock): Promise<string[]> {
+  const found: string[] = [];
+  await forEachTimeSliced(clock, table.entriesOf(name), (entry) => {
+    const defeat = found.length < WARNINGS_MAX ? defeatOf(entry, table) : undefined;
+    if (defeat !== undefined) found.push(defeat.message);
+  });
+  return found;
 }
 
 /** The warnings of a broker's rules. After a change, only the rules that it can affect are examined again. */
@@ -72,10 +82,73 @@ function warningsOf(entry: RuleEntry, table: RuleTable, isWanted = (_: RuleEntry
   const { warning, permission, line } = entry.rule;
   const warnings = warning !== undefined && isWanted(entry) ? [warning] : [];
   const shadows = shadowsOf(entry, table);
+  const defeat = defeatOf(entry, table, shadows);
+  if (defeat !== undefined)
+    return [entry, defeat.by, ...shadows].some(isWanted) ? [...warnings, defeat.message] : warnings;
   const shadow = shadows.find(({ rule }) => rule.permission !== permission) ?? shadows[0];
   if (shadow !== undefined && [entry, ...shadows].some(isWanted))
     warnings.push(shadowedEntry('access rule', line, shadow.rule.line));
   return warnings;
+}
+
+/** Finds the earlier allow rule that defeats a stored deny rule, wholly or through a placeholder. */
+function defeatOf(
+  entry: RuleEntry,
+  table: RuleTable,
+  knownShadows?: readonly RuleEntry[],
+): { readonly by: RuleEntry; readonly message: string } | undefined {
+  if (entry.set === undefined || entry.rule.permission !== 'deny') return undefined;
+  const shadows = knownShadows ?? shadowsOf(entry, table);
+  const whole = shadows.find(({ rule }) => rule.permission === 'allow');
+  const by = whole ?? placeholderGrantOf(entry, table, shadows);
+  if (by === undefined) return undefined;
+  const [denial, grant] = [entry, by].map(({ rule }) => JSON.stringify(rule.line));
+  const place = by.set === undefined ? 'mqtt.acl.rules' : `the rule set ${by.set}`;
+  const effect = whole
+    ? `never applies, because ${grant} in ${place} comes before it and covers all of its topics`
+    : `does not apply to the clients to which ${grant} in ${place} allows those topics through a placeholder`;
+  const orEarlierSet = by.set === undefined || by.set === entry.set ? '' : ', or in a set whose name sorts before it';
+  const remedy = `put the deny rule before that rule in ${place}${orEarlierSet}`;
+  return { by, message: `the access rule ${denial} ${effect}. The first match decides: ${remedy}` };
+}
+
+/** `shadows` are earlier deny rules that do the entry's work, unless the allow rule precedes them too. */
+function placeholderGrantOf(entry: RuleEntry, table: RuleTable, shadows: readonly RuleEntry[]): RuleEntry | undefined {
+  const denial = entry.rule;
+  const meets = (one: AclRule, other: AclRule) => [other.action, 'all'].includes(one.action) || other.action === 'all';
+  return table.find(widestOf(denial), denial, (candidate) => {
+    const { rule } = candidate;
+    if (rule.permission !== 'allow' || typeof rule.filter === 'string' || !meets(rule, denial)) return false;
+    // A rule for one user among those denied is an intended exception.
+    if (rule.username !== undefined && rule.username !== denial.username) return false;
+    const deciding = shadows.length > 0 ? shadows.filter((shadow) => meets(rule, shadow.rule)) : [entry];
+    return deciding.some((one) => compareEntries(candidate, one) < 0) && grantsDenied(candidate, entry);
+  });
+}
+
+/**
+ * Whether a rule with placeholders grants what a later deny rule is meant to take away. A grant that lies within the
+ * denial for every client is an exception to it, as `allow all devices/${clientid}/#` is to `deny all devices/#`.
+ */
+function grantsDenied({ rule: grant, set }: RuleEntry, { rule: denial, set: ownSet }: RuleEntry): boolean {
+  const known: Record<string, string | undefined> = { username: denial.username, clientid: denial.clientId };
+  const levelsOf = ({ topicFilter }: AclRule): string[] =>
+    topicFilter.replace(/\$\{([^}]*)\}/g, (_, name: string) => known[name] ?? ANY_LEVEL).split('/');
+  const widest = (levels: string[]): string => levels.map((one) => (one.includes(ANY_LEVEL) ? '+' : one)).join('/');
+  const [granted, denied] = [levelsOf(grant), levelsOf(denial)];
+  if (!overlaps(widest(granted), widest(denied))) return false;
+  const named = granted.flatMap((level, at) => {
+    const value = denied[at] ?? '+';
+    return level.includes(ANY_LEVEL) && !/[+#]/.test(value) && !value.includes(ANY_LEVEL) ? { level, value } : [];
+  });
+  if (named.length > 0)
+    return named.every(({ level, value }) => {
+      const parts = level.split(ANY_LEVEL);
+      return value.startsWith(parts[0] ?? '') && value.endsWith(parts.at(-1) ?? '');
+    });
+  const subjectOf = (rule: AclRule) => rule.username ?? rule.clientId;
+  if (subjectOf(denial) !== undefined && subjectOf(grant) === undefined && set !== ownSet) return true;
+  return covers(widest(granted), widest(denied)) && widest(granted) !== widest(denied);
 }
 
 /** Returns the rules that can apply. `rules` must be in evaluation order. */
@@ -106,7 +179,8 @@ function shadowsOf(
       if (!isEarlier(candidate) || (other.action !== 'all' && other.action !== action)) return false;
       if (other.username !== undefined && other.username !== rule.username) return false;
       // A final `deny all #` still has an effect: it denies `$` topics, which a wildcard allow rule does not match.
-      if (own === '#' && rule.permission === 'deny' && other.permission === 'allow') return false;
+      const isFinal = own === '#' && rule.permission === 'deny' && candidate.set === entry.set;
+      if (isFinal && other.permission === 'allow') return false;
       const filter = filterOf(other);
       return filter !== undefined && covers(filter, own);
     }),

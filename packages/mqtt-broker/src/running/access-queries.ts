@@ -3,7 +3,7 @@
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { AclDefault } from '../access/acl.js';
 import { claimsIn } from '../access/acl-rule.js';
-import { storedRuleWarnings } from '../access/acl-rule-warnings.js';
+import { defeatedDenials, storedRuleWarnings } from '../access/acl-rule-warnings.js';
 import type { LoginClaims, PreviousRules } from '../access/auth-options.js';
 import type { Access } from '../access/auth-setup.js';
 import { type ClientIdentity, OFFLINE_CLIENT } from '../access/authorizer.js';
@@ -121,11 +121,13 @@ export class AccessQueries {
   async previewRuleWarnings(
     name: string,
     rules: readonly string[],
-  ): Promise<{ warnings: string[]; unknownClaims: string[] }> {
+  ): Promise<{ warnings: string[]; defeated: string[]; unknownClaims: string[] }> {
     const table = this.#access.rulesWith(name, rules).acl.rules;
     const used = table.rulesOf(name).flatMap(claimsIn);
     const unknownClaims = used.filter((claim) => !this.#access.claims?.includes(claim));
-    return { warnings: await storedRuleWarnings(table, name, this.#connections.deps.clock), unknownClaims };
+    const { clock } = this.#connections.deps;
+    const defeated = await defeatedDenials(table, name, clock);
+    return { warnings: await storedRuleWarnings(table, name, clock), defeated, unknownClaims };
   }
 
   /** Returns why the access rules do not let a user read a topic, if that is so. */

@@ -1,4 +1,6 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '../../src/access/access-store.js';
 import { hashPassword } from '../../src/access/password-hash.js';
 import { TestBroker } from '../../src/testing/test-broker.js';
 
@@ -43,18 +45,58 @@ it('A member whose user is removed is disconnected, and work() needs no user', a
   ]);
 });
 
-it.each([
-  [{}, 0],
-  [{ rules: ['allow subscribe #'] }, 1],
-  [{ rules: ['allow subscribe #'], shareRules: ['allow subscribe user=worker q/#'] }, 0],
-])('With %j, a queue without consumers has %i warnings', async (acl, count) => {
-  await using test = await start(acl);
-  const { queues } = test.broker;
-  expect((await queues.get('q'))?.warnings).toHaveLength(count);
-  for (const consumers of ['worker', [''], ['*']])
-    await expect(queues.add('q', { consumers } as never)).rejects.toMatchObject({ code: 'INVALID_OPTION' });
-  await queues.add('q', { consumers: ['worker'] });
-  expect((await queues.get('q'))?.warnings).toEqual([]);
+const RULES = ['allow subscribe #'];
+const UNNAMED = { code: 'INVALID_OPTION', message: expect.stringMatching(/queue q must name its consumers.*"\*"/) };
+const consumersOf = ({ broker }: TestBroker, name = 'q') => broker.admin.shareGroups.declaration(name)?.consumers;
+
+describe('Beside access rules', () => {
+  it.each([{ rules: RULES }, { default: 'deny' as const }])('a new queue must name its consumers: %j', async (acl) => {
+    const queues = { q: { filter: 'jobs/#' } };
+    await expect(TestBroker.start({ auth: { acl }, engine: { queues } })).rejects.toMatchObject(UNNAMED);
+    await using test = await TestBroker.start({ auth: { acl } });
+    await expect(test.broker.queues.add('q', queues.q)).rejects.toMatchObject(UNNAMED);
+    await expect(test.broker.admin.shareGroups.declare('q filter=jobs/#')).rejects.toMatchObject(UNNAMED);
+    await expect(test.broker.reconfigure({ rules: RULES, limits: {}, queues })).rejects.toMatchObject(UNNAMED);
+    for (const consumers of ['worker', [''], ['*', 'worker']])
+      await expect(test.broker.queues.add('q', { ...queues.q, consumers } as never)).rejects.toThrow('consumers');
+    expect(await test.broker.queues.list()).toEqual([]);
+  });
+
+  it.each([[['*']], [null]])('%j admits every reader, and is stored as no list', async (consumers) => {
+    const engine = { queues: { q: { filter: 'jobs/#', consumers } } };
+    await using test = await TestBroker.start({ auth: { acl: { rules: RULES } }, engine });
+    await test.broker.queues.add('added', { filter: 'jobs/#', consumers });
+    await test.broker.queues.add('opened', { filter: 'jobs/#', consumers: ['worker'] });
+    await test.broker.queues.add('opened', { consumers });
+    for (const name of ['q', 'added', 'opened']) {
+      expect(test.broker.admin.shareGroups.declaration(name)).not.toHaveProperty('consumers');
+      expect((await (await test.connect()).subscribe(`$share/${name}/jobs/#`, { qos: 1 })).reasonCodes).toEqual([1]);
+      expect((await test.broker.queues.get(name))?.warnings).toEqual([]);
+    }
+  });
+
+  it('an existing queue blocks nothing, and work() closes only a queue that it creates', async () => {
+    const [meta, queues] = [createMemoryMeta(), { q: { filter: 'jobs/#' } }];
+    await using test = await TestBroker.start({ meta, engine: { queues } });
+    await test.broker.work('early', 'jobs/#', () => {});
+    await new AccessStore(meta).setRules('readers', RULES);
+    await test.restart();
+    await test.broker.reconfigure({ rules: RULES, limits: {}, queues });
+    await test.broker.queues.add('q', { deliveriesMax: 3 });
+    for (const name of ['q', 'early', 'late']) await test.broker.work(name, 'jobs/#', () => {});
+    expect(['q', 'early', 'late'].map((name) => consumersOf(test, name))).toEqual([undefined, undefined, []]);
+  });
+
+  it('an entry that was not checked against them declares a queue that no client can take from', async () => {
+    await using test = await TestBroker.start({ auth: { acl: { rules: RULES } } });
+    await test.broker.admin.shareGroups.prepare({ q: { filter: 'jobs/#' } })();
+    expect(consumersOf(test)).toEqual([]);
+  });
+
+  it('share rules take the place of the consumers', async () => {
+    await using test = await start({ rules: RULES, shareRules: ['allow subscribe user=worker q/#'] });
+    expect(consumersOf(test)).toBeUndefined();
+  });
 });
 
 it('an entry without consumers does not open a protected queue', async () => {

@@ -33,7 +33,8 @@ const queue = z.strictObject({
     'How long a worker may take for its oldest job before it is disconnected.',
   ),
   consumers: setting(z.array(z.string()).optional(), {
-    description: 'The users who may consume the queue. They also need permission to read its topics.',
+    description:
+      'The users who may consume the queue, or "*" for every reader. They also need permission to read its topics. Required for a new queue if there are access rules.',
     defaultText: 'every client that may read the topics; an existing queue keeps its value',
   }),
   job_properties: setting(z.boolean().optional(), {

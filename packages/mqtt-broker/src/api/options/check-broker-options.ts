@@ -6,7 +6,6 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { Acl } from '../../access/acl.js';
 import type { AclRule } from '../../access/acl-rule.js';
 import { RuleTable } from '../../access/acl-rule-table.js';
 import { RuleWarningCache } from '../../access/acl-rule-warnings.js';
@@ -19,8 +18,6 @@ import { readPasswordFile } from '../../access/password-file.js';
 import { checkQuic } from '../../network/transport/quic-listener.js';
 import { TlsCredentials } from '../../network/transport/tls-credentials.js';
 import { TrustedAddressSet } from '../../network/transport/trusted-address-set.js';
-import { resolveQueueEntries } from '../../sessions/routing/share-group-policy.js';
-import { openQueueWarning } from '../../share-groups/queues/queue-consumers.js';
 import { holdersOf, streamSetOf } from '../../storage/log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from '../../storage/log/stream-config-parser.js';
 import { checkStorages } from '../../storage/log/stream-shard-assignment.js';
@@ -94,19 +91,7 @@ export async function findOptionProblems(options: BrokerOptions, deps: CheckBrok
     await check('listeners', () => auth.passwordFile !== undefined && readPasswordFile(auth.passwordFile));
   }
   await checkAuth(options.auth ?? {}, deps, check);
-  if (problems.length === 0) warnOfOpenQueues(options, deps.logger);
   return problems;
-}
-
-function warnOfOpenQueues({ auth = {}, engine = {} }: BrokerOptions, logger: Logger): void {
-  const warnings = resolveQueueEntries(engine.queues ?? {}).flatMap(openQueueWarning);
-  if (warnings.length === 0) return;
-  const parse = configuredRuleParser(auth);
-  const acl = new Acl(
-    (auth.acl?.rules ?? []).map((rule) => parse(rule)),
-    auth.acl ?? {},
-  );
-  if (acl.leavesGroupsOpen) for (const warning of warnings) logger.warn(warning);
 }
 
 function checkHolders(given: NonNullable<BrokerOptions['engine']>, { storages }: CheckBrokerDeps): void {

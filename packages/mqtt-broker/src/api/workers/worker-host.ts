@@ -46,7 +46,7 @@ export class WorkerHost {
     const reset = Object.fromEntries(resets.map((option) => [option, Reflect.get(NEW_QUEUE_DEFAULTS, option) ?? null]));
     const kept = withOptions({ ...queue, ...defaults, ...withoutUndefined(stored ?? {}) }, reset);
     const base = concurrency > (kept.inflightMax ?? QUEUE_INFLIGHT_MAX) ? { ...kept, inflightMax: concurrency } : kept;
-    await this.#groupAdmin.declare({ ...withOptions(base, entry ?? {}), ...queue });
+    await this.#groupAdmin.declareForWorker({ ...withOptions(base, entry ?? {}), ...queue });
     await this.#registry.prepare();
   }
 

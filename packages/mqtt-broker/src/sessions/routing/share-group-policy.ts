@@ -36,7 +36,10 @@ export interface ShareGroupPolicy {
    * `queues.NAME.retry_delay`.
    */
   readonly retryDelayMs?: number | undefined;
-  /** The users who may subscribe, up to 1,000. It does not restrict work(). Default: all who may read the topics. */
+  /**
+   * The users who may subscribe, up to 1,000, or `['*']` for all who may read the topics. It does not restrict work().
+   * A new queue needs it if there are access rules, and work() then sets `[]`. Default: all who may read the topics.
+   */
   readonly consumers?: readonly string[] | undefined;
   /** Whether a queue sends MQTT 5 workers the user properties `job-id` and `attempt`. Default false. */
   readonly jobProperties?: boolean | undefined;
@@ -69,6 +72,10 @@ export function withOptions<Policy extends ShareGroupPolicy>(policy: Policy, opt
 /** Returns the policy of an entry whose group has no stored queue. */
 export const initialPolicy = (entry: QueueEntry): ShareGroupPolicy =>
   withOptions({ group: entry.group, ...(entry.filter !== undefined && NEW_QUEUE_DEFAULTS) }, entry);
+
+/** `*` is never stored: an absent list admits every reader, also in the previous release. */
+export const admitsEveryReader = (consumers: QueueOptions['consumers']): boolean =>
+  consumers === null || (consumers?.length === 1 && consumers[0] === '*');
 
 export const isQueueDeclaration = (policy: ShareGroupPolicy): policy is QueueDeclaration => policy.filter !== undefined;
 
@@ -192,7 +199,8 @@ export function resolveQueueEntries(queues: ConfiguredQueues, warn?: Warn): read
       { ...withOptions({ group }, checkOption.object(place, options)), group },
       warn,
     );
-    entries.push(completed({ ...options, group, filter }));
+    const opened = admitsEveryReader(options.consumers) && { consumers: null };
+    entries.push(completed({ ...options, ...opened, group, filter }));
   }
   if (entries.length > QUEUES_MAX) throw refuse(`${entries.length} queues: at most ${QUEUES_MAX} are allowed`);
   return entries;
@@ -287,7 +295,7 @@ function whyInvalidConsumers({ consumers = [] }: ShareGroupPolicy): string | und
   const isName = (name: unknown) => typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX;
   if (!Array.isArray(consumers) || consumers.length > CONSUMERS_MAX || !consumers.every(isName))
     return `consumers must be a list of up to ${CONSUMERS_MAX} user names, each of 1 to ${NAME_CHARACTERS_MAX} characters`;
-  return consumers.includes('*') ? 'consumers has no wildcards; omit it to let every reader consume' : undefined;
+  return consumers.length > 1 && consumers.includes('*') ? 'consumers must have either "*" or user names' : undefined;
 }
 
 function whyInvalidFilter(filter: string): string | undefined {

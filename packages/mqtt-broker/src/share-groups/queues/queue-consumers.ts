@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Acl } from '../../access/acl.js';
-import type { QueueEntry, ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
+import type { QueueOptions, ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
 
 /** Keeps the consumers in the ACL up to date. `onChange` must authorize the existing subscriptions again. */
 export function enforceConsumers(policies: ShareGroupPolicies, { consumers }: Acl, onChange: () => void): void {
@@ -21,10 +21,10 @@ export function enforceConsumers(policies: ShareGroupPolicies, { consumers }: Ac
   policies.onChange((groups) => update(groups) && onChange());
 }
 
-/** Returns the warning for a server whose access rules do not restrict share groups. */
-export function openQueueWarning({ group, filter, consumers }: QueueEntry): string[] {
-  if (filter === undefined || consumers) return [];
-  return [
-    `Any client that may read ${filter} can consume the jobs of the queue ${group}. Name the users of its workers in queues.${group}.consumers, or with queues add ${group} --consumer USER.`,
-  ];
-}
+/** A reader that joins a queue takes its jobs, so the permission to read must not admit it by omission. */
+export const whyConsumersNeeded = (group: string): string =>
+  `the new queue ${group} must name its consumers, because any client that the access rules let read its topics could take its jobs. List the users of its workers in queues.${group}.consumers, or with queues add ${group} --consumer USER; ["*"] admits every reader`;
+
+/** Whether an entry declares a queue, and leaves open who may consume it. */
+export const omitsConsumers = ({ filter, consumers }: QueueOptions): boolean =>
+  filter !== undefined && consumers === undefined;

@@ -4,6 +4,7 @@
 // Redis and the releases of its peers, and does not report its ports as conflicts. No other server is contacted.
 
 import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { whyConsumersNeeded } from '@robustmq/mqtt-broker/internal';
 import {
   checkDataDirectory,
   collidingListeners,
@@ -37,6 +38,7 @@ import { checkRedis, withSetting } from '../storage/open-storages.js';
 import { missingAudience } from './broker-options.js';
 import { filesInUrl, warningLogger } from './configuration-warnings.js';
 import { checkPlugins } from './plugins.js';
+import { queuesWithoutConsumers } from './stored-tables.js';
 import { validateSettings } from './validate-settings.js';
 
 interface ConfigCheck {
@@ -123,6 +125,7 @@ export async function checkConfig(
         context,
       ),
     );
+    if (stored === loaded) problems.push(...(await unnamedQueues(loaded)).map(whyConsumersNeeded));
     // The running server may be the previous release that accepts other settings, so that a restart would fail.
     if (problems.length === 0 && (await readRunningServer(path).catch(() => undefined)) !== undefined)
       await checkRedis(stored.config).catch((error: unknown) => {
@@ -158,6 +161,21 @@ async function refusalAtRestart(loaded: LoadedConfig, own: LoadedConfig): Promis
     });
   } catch (error) {
     return error instanceof RuntimeError && error.code === 'CONFIG_INVALID' ? error.message : undefined;
+  }
+}
+
+/** Which queues exist is known only while the server runs, or before its first start. Otherwise the start decides. */
+async function unnamedQueues(loaded: LoadedConfig): Promise<string[]> {
+  const { config } = loaded;
+  try {
+    if ((await readRunningServer(config.data_path)) !== undefined)
+      return await withMetadata(await withRunningAddresses(loaded), (meta) => queuesWithoutConsumers(config, meta));
+    const { meta: store, join } = config;
+    const isAlone = store.backend !== 'etcd' && store.peers.size === 0 && join === undefined;
+    const isNew = isAlone && !(await nodeDisk().exists(config.data_path));
+    return isNew ? await queuesWithoutConsumers(config, undefined) : [];
+  } catch {
+    return [];
   }
 }
 

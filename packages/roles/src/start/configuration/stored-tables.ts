@@ -4,8 +4,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { QueueOptions } from '@robustmq/mqtt-broker';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
-import { readQueues, resolveEngineOptions, SHARE_GROUP_OPTIONS } from '@robustmq/mqtt-broker/internal';
+import { omitsConsumers, readQueues, resolveEngineOptions, SHARE_GROUP_OPTIONS } from '@robustmq/mqtt-broker/internal';
 import type { Config } from '@robustmq/node-runtime';
 import { BridgeMetadataStore } from '../../node/bridge-metadata-store.js';
 import { configuredQueues } from './queues-and-streams.js';
@@ -28,6 +29,20 @@ export async function queuesKeeping(
         queues[stored.group] = { ...own, [field]: RESET_IF_OMITTED.includes(name) ? stored[field] : undefined };
     }
   return queues;
+}
+
+/** Returns the new queues that must name their consumers, and do not. Without `meta`, nothing is stored. Errors: MetaError. */
+export async function queuesWithoutConsumers(config: Config, meta: MetaClient | undefined): Promise<string[]> {
+  const { rules, default: byDefault, share_rules: shareRules } = config.mqtt.acl;
+  const names = Object.entries(configuredQueues(config)).flatMap(([name, queue]) =>
+    omitsConsumers(queue) ? name : [],
+  );
+  if (names.length === 0 || shareRules !== undefined) return [];
+  if (rules.length === 0 && byDefault !== 'deny' && !(meta && (await new AccessStore(meta).hasRules()))) return [];
+  const stored = new Set(
+    (meta ? await readQueues(meta, resolveEngineOptions({}).tenant) : []).map(({ group }) => group),
+  );
+  return names.filter((name) => !stored.has(name));
 }
 
 /** Whether the broker's write of a table has succeeded. `kept` are the settings that it has not tried to write. */
