@@ -2,6 +2,7 @@
 
 import { expect, it } from '@jest/globals';
 import { healthProblems } from '@robustmq/roles';
+import { runCommand } from './command-runner.js';
 import { ConfiguredServer } from './configured-server.js';
 
 const result = (outcome: number | string, pattern = /^/) => ({ outcome, text: expect.stringMatching(pattern) });
@@ -68,4 +69,20 @@ it('a deny rule that an earlier rule defeats is stored and audited, but not repo
   );
   for (const command of ['acls list', 'audit']) expect(await server.run(command)).toEqual(result(0, /deny all acme/));
   expect(await add('deny all #')).toEqual(result(0, /applied on all nodes/));
+});
+
+it('only health and metrics need no login, and commands work without the data directory', async () => {
+  await using server = await ConfiguredServer.start();
+  const http = server.node.addresses.get('http');
+  const statuses = { status: 401, clients: 401, brokers: 401, 'health/live': 200, 'health/ready': 200, metrics: 200 };
+  for (const [path, status] of Object.entries(statuses))
+    expect([path, (await fetch(`http://${http}/${path}`)).status]).toEqual([path, status]);
+  await server.open().connect({ clientId: 'press-4' });
+  for (const [line, text] of [
+    ['status', server.directory],
+    ['clients list', 'press-4'],
+  ] as const) {
+    const { exitCode, lines } = await runCommand([...line.split(' '), '--set', `http.bind=${http}`]);
+    expect([exitCode, lines.join('\n')]).toEqual([0, expect.stringContaining(text)]);
+  }
 });

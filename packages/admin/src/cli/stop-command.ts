@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs';
 import { formatAddress, type LoadedConfig, RuntimeError, requestStop } from '@robustmq/node-runtime';
 import {
-  fetchStatus,
   isNamedByDirectory,
   isOnlyFromDirectory,
   reachable,
@@ -14,6 +13,7 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
+import { statusOf } from '../client/local-transport.js';
 import type { CommandContext } from './command-context.js';
 import { identityOf } from './node-id-from-directory.js';
 
@@ -138,7 +138,7 @@ async function findServer(loaded: LoadedConfig): Promise<LocalServer | undefined
   const local = await readRunningServer(dataPath);
   if (local?.addresses['http'] === address) return { pid: local.pid, dataPath };
   const token = await readAdminToken(dataPath);
-  const found = await fetchStatus({ ...reachable(http.bind), token }).catch((error: unknown) => {
+  const found = await statusOf(loaded, { ...reachable(http.bind), token }).catch((error: unknown) => {
     if (!isNamed) throw error;
   });
   if (found === undefined) return assertDataDirectory(dataPath);

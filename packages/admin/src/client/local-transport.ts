@@ -12,7 +12,9 @@ import {
   httpAddress,
   isRunningWithoutHttp,
   NO_SERVER_ADVICE,
+  type ServerAddress,
   type ServerStatus,
+  StatusNeedsLogin,
   withAccessTo,
   withMetadata,
   withRunningAddresses,
@@ -68,19 +70,32 @@ export function localTransport(options: LocalOptions): Transport {
     report: async (name, matching) => {
       if (!(await overHttp())) return askNode({ report: name, matching }, CLUSTER_RESPONSE_MS_MAX);
       const address = await httpAddress(loaded);
-      await fetchStatus(address); // verify that it is a RobustMQ server
+      // This also verifies that it is a RobustMQ server.
+      if ((await statusIfAdmitted(address)) === undefined)
+        return askNode({ report: name, matching }, CLUSTER_RESPONSE_MS_MAX);
       const url = `http://${formatAddress(address)}/${name}?${new URLSearchParams({ matching })}`;
       const body = await fetchJson(url, { token: address.token, atMostMs: CLUSTER_RESPONSE_MS_MAX });
       if (body !== undefined && (name === 'clients' ? name : 'answers') in body) return body;
       throw new RuntimeError('NO_ANSWER', unsupported(formatAddress(address)));
     },
-    status: async () => {
-      if (await overHttp()) return fetchStatus(await httpAddress(loaded));
-      const status = await askNode({ report: 'status', matching: '' }, CLUSTER_RESPONSE_MS_MAX);
-      return status as ServerStatus; // the response to this request
-    },
+    status: async () => statusOf(loaded, (await overHttp()) ? await httpAddress(loaded) : undefined),
   };
 }
+
+/** Asks over gRPC if the node has no HTTP address, or if the command lacks its admin token. Errors: those of Transport. */
+export async function statusOf(loaded: LoadedConfig, http: ServerAddress | undefined): Promise<ServerStatus> {
+  const status = http && (await statusIfAdmitted(http));
+  if (status !== undefined) return status;
+  const ask = await connect(loaded);
+  return (await ask({ report: 'status', matching: '' }, CLUSTER_RESPONSE_MS_MAX)) as ServerStatus; // the response to this request
+}
+
+/** Returns undefined if the node refers the command to its gRPC port. */
+const statusIfAdmitted = (address: ServerAddress): Promise<ServerStatus | undefined> =>
+  fetchStatus(address).catch((error: unknown) => {
+    if (error instanceof StatusNeedsLogin && error.grpcPort !== undefined) return undefined;
+    throw error;
+  });
 
 /** Runs an operation on the node, but waits no longer than for a ping. Errors: those of Transport. */
 export async function runBriefly<Of extends Operation>(

@@ -12,7 +12,8 @@ const FILE = 'admin.token';
 export async function writeAdminToken(dataPath: string): Promise<string> {
   const token = randomBytes(32).toString('base64url');
   const file = join(dataPath, FILE);
-  await rm(`${file}.tmp`, { force: true });
+  // On a full disk, removing the previous file frees the space for this one.
+  for (const stale of [file, `${file}.tmp`]) await rm(stale, { force: true });
   await writePrivateFileDurably(file, (draft) => draft.writeFile(`${token}\n`), `${file}.tmp`);
   return token;
 }

@@ -46,8 +46,6 @@ const RESPONSE_MS_MAX = 3000;
 
 /** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
 export const CLUSTER_RESPONSE_MS_MAX = 15_000;
-/** The NO_ANSWER errors which mean that the server is running, but requires a login for its status. */
-const loginErrors = new WeakSet<RuntimeError>();
 
 /** The merged responses of /status and /health/ready. */
 export interface ServerStatus {
@@ -232,10 +230,27 @@ async function grpcBind(loaded: LoadedConfig): Promise<Address> {
   const ignoresConfiguredAddress = isOnlyFromDirectory(loaded, 'grpc.bind');
   if (!ignoresConfiguredAddress && (given.has('grpc.bind') || config.http.bind === 'off')) return config.grpc.bind;
   if (config.http.bind === 'off') throw await noResponse(config.data_path, server);
-  const status = await fetchStatus(await httpAddress(loaded)).catch((error: unknown) => {
-    if (!(error instanceof RuntimeError && loginErrors.has(error))) throw error;
-  });
-  return parseAddress(status?.addresses['grpc'] ?? '') ?? config.grpc.bind;
+  const address = await httpAddress(loaded);
+  try {
+    return parseAddress((await fetchStatus(address)).addresses['grpc'] ?? '') ?? config.grpc.bind;
+  } catch (error) {
+    if (!(error instanceof StatusNeedsLogin)) throw error;
+    return error.grpcPort === undefined ? config.grpc.bind : { host: address.host, port: error.grpcPort };
+  }
+}
+
+/** The server has refused /status, because `http.open` lacks it and the command lacks the admin token. */
+export class StatusNeedsLogin extends RuntimeError {
+  /** Undefined for a server of 0.14.0. */
+  readonly grpcPort: number | undefined;
+
+  constructor(url: string, grpcPort: unknown) {
+    super(
+      'NO_ANSWER',
+      `the server at ${url} requires a login for its status (http.open): run this command as the user that runs the server, with its data directory (--data-path)`,
+    );
+    this.grpcPort = typeof grpcPort === 'number' ? grpcPort : undefined;
+  }
 }
 
 export async function fetchStatus(address: ServerAddress): Promise<ServerStatus> {
@@ -250,15 +265,8 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
       cause: error,
     });
   });
-  if (status && 'status' in status && status.status === 401) {
-    // The setting `http.open` lists the routes that need no login.
-    const error = new RuntimeError(
-      'NO_ANSWER',
-      `the server at ${at} requires a login for its status (http.open): run this command as the user that runs the server, with its data directory (--data-path)`,
-    );
-    loginErrors.add(error);
-    throw error;
-  }
+  if (status && 'status' in status && status.status === 401)
+    throw new StatusNeedsLogin(at, Reflect.get(status, 'grpcPort'));
   // these fields identify a RobustMQ server of any version
   if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
   throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${NO_SERVER_ADVICE}`);
