@@ -173,7 +173,7 @@ describe('generated passwords', () => {
   });
 
   it('are printed once, and a list replaces them only on request', async () => {
-    const [password] = await type(['users', 'add', 'fan-1', '--generate', '--role', 'view']);
+    const [password] = await type(['users', 'add', 'fan-1', '--generate', '--role', 'operate']);
     const fan = { username: 'fan-1', password };
     const first = await prepare(['fan-2', 'fan-1']);
     await expect(first.run()).rejects.toThrow('list:2: the user fan-1 exists');
@@ -187,7 +187,7 @@ describe('generated passwords', () => {
     expect(await connectUntil(0, fan)).toBe(0);
     await (await prepare(['fan-1'])).run('--existing', 'replace');
     expect(await connectUntil(0x86, fan)).toBe(0x86);
-    expect(await type(['users', 'list'])).toContainEqual(expect.stringMatching(/^fan-1 +view /));
+    expect(await type(['users', 'list'])).toContainEqual(expect.stringMatching(/^fan-1 +operate /));
   });
 
   const names = Array.from({ length: 1002 }, (_, i) => `pump-${i}`);

@@ -225,15 +225,15 @@ const CLUSTER: Samples = {
   rejectHeldMessages: ofBridge,
   getBacklogs: { input: {} },
   listShareGroups: { input: {} },
-  declareQueue: { input: { group: 'workers', topicFilter: 'jobs/#' } },
+  declareQueue: { input: { group: 'workers', topicFilter: 'jobs/#', consumers: ['*'] } },
   deleteQueue: async (api) => {
-    await api.broker.broker.admin.shareGroups.declare('unused filter=jobs/#');
+    await api.broker.broker.admin.shareGroups.declare({ group: 'unused', filter: 'jobs/#', consumers: [] });
     return { input: { group: 'unused' } };
   },
   listQueues: withDeadLetter(() => ({})),
   getQueueHistory: withDeadLetter((name) => ({ name })),
   getQueue: withDeadLetter((name) => ({ name })),
-  addQueue: { input: { name: 'mail', topicFilter: 'mail/#' } },
+  addQueue: { input: { name: 'mail', topicFilter: 'mail/#', consumers: ['*'] } },
   removeQueue: withDeadLetter((name) => ({ name })),
   listRetryingJobs: withDeadLetter((name) => ({ name })),
   listDeadLetters: withDeadLetter((name) => ({ name })),

@@ -18,6 +18,7 @@ export const REVISIONS = [fileWith(['allow all #']), fileWith(['allow all mail/#
 export async function leaveSettings(deployment: Deployment, [client]: readonly ClientProgram[]): Promise<void> {
   if (!client) throw new Error('no client program is installed');
   await deployment.command(['users', 'add', ANN.username], `${ANN.password}\n`);
+  await deployment.command(['queues', 'add', 'mail', '--filter', 'mail/#']); // before the rules, so it needs no consumers
   const file = join(deployment.root, 'cluster.toml');
   for (const text of REVISIONS) {
     await writeFile(file, text);

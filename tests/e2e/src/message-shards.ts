@@ -3,6 +3,7 @@
 import { writeFile } from 'node:fs/promises';
 import { until } from './eventually.js';
 import type { ServingTogether } from './serving-together.js';
+import { fetchAsAdmin } from './node-report.js';
 
 /** Writes the file, reloads these nodes, and returns the arguments with which a node reads it. */
 export async function configureShards(
@@ -19,7 +20,7 @@ export async function configureShards(
 /** Resolves when this number is in effect on the nodes. */
 export async function untilShards(cluster: ServingTogether, count: number, nodes: readonly number[]): Promise<void> {
   const activeOn = async (node: number) => {
-    const response = await fetch(`http://${cluster.http.get(node)}/status`);
+    const response = await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`);
     return ((await response.json()) as { messageShards?: { active: number } }).messageShards?.active;
   };
   for (const node of nodes) await until(async () => (await activeOn(node)) === count);

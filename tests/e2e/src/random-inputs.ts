@@ -123,6 +123,7 @@ export function randomCommand(prng: Prng): Command {
   const queue = prng.pick(['q', 'q', 'g']);
   const queueSettings = {
     topicFilter: prng.pick(queue === 'q' ? ['j/#', 'j/#', 'j/a'] : ['t/#', 's/#']),
+    consumers: ['*'],
     strategy: maybe(prng, 0.4, [null, 'hash_topic', 'hash_client', 'sticky']),
     ackTimeoutMs: maybe(prng, 0.4, [null, 100, 86_400_000]),
     maxDeliveries: maybe(prng, 0.6, [null, 1, 2, 1000]),

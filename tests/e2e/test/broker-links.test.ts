@@ -10,6 +10,7 @@ import { eventually, until } from '../src/eventually.js';
 import { Http2Proxy } from '../src/http2-proxy.js';
 import { freePort, PLAINTEXT, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 
 const BROKERS = [2, 3];
 const SERVICE = 'BrokerLinkService';
@@ -97,7 +98,7 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
       await cluster.run(node, settings.get(node), { peers });
       await load.allGoOn();
       await eventually(async () => {
-        const { brokers } = JSON.parse(await (await fetch(`http://${cluster.http.get(node)}/status`)).text());
+        const { brokers } = JSON.parse(await (await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`)).text());
         expect(brokers).toEqual({ here: node, nodes: BROKERS, silent: [], drained: [], fallback });
       });
     }

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { freePort, PLAINTEXT, runCommand, SECRET, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 const run = promisify(execFile);
@@ -43,7 +44,7 @@ describe('a standby broker', () => {
     await second.waitFor(({ msg }) => msg.includes('is on standby'));
 
     const ask = async (path: string) => {
-      const response = await fetch(`http://${http}${path}`);
+      const response = await fetchAsAdmin(join(directory, '3'), `http://${http}${path}`);
       return { code: response.status, body: await response.json() };
     };
     const waitsFor = expect.stringContaining('node 2 is the active broker');

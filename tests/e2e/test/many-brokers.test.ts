@@ -8,6 +8,7 @@ import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/
 import { eventually } from '../src/eventually.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 
 afterEach(cleanUp);
 
@@ -82,7 +83,7 @@ it('three nodes form one service, which survives the loss of one', async () => {
 
   // All remaining nodes report the dead node until it is declared lost.
   const silentNodes = async (node: number) => {
-    const response = await fetch(`http://${cluster.http.get(node)}/status`);
+    const response = await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`);
     return ((await response.json()) as { silentNodes: unknown[] }).silentNodes;
   };
   // Its registration must expire first.

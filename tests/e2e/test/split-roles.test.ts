@@ -18,6 +18,7 @@ import {
   type ServerOptions,
   ServerProcess,
 } from '../src/server-process.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { SteadyFeed } from '../src/steady-feed.js';
 
 const META = [1, 2, 3];
@@ -81,7 +82,7 @@ it('three meta-only and two broker-only serve clients, and lose nothing when one
 /** Resolves when `status` reports every message as replicated to both brokers. */
 async function untilCopied(http: string | undefined): Promise<void> {
   for (;;) {
-    const response = await fetch(`http://${http}/status`);
+    const response = await fetchAsAdmin(join(directory, '4'), `http://${http}/status`);
     const { messages } = (await response.json()) as { messages?: string };
     if (messages === '2 replicas on disk, on nodes 4 and 5') return;
     await pause(systemClock, LOOK_MS);

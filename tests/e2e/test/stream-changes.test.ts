@@ -13,6 +13,7 @@ import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../
 import { eventually } from '../src/eventually.js';
 import { PLAINTEXT } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 
 interface StreamsStatus {
   readonly active: readonly { readonly name: string; readonly sinceMs: number }[];
@@ -45,7 +46,7 @@ afterEach(cleanUp);
     /** Resolves when the node's status, written as `names | reason`, matches. */
     const until = async (node: number, wanted: RegExp) => {
       for (;;) {
-        const response = await fetch(`http://${cluster.http.get(node)}/status`);
+        const response = await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`);
         const { active, pending } = ((await response.json()) as { streams: StreamsStatus }).streams;
         if (wanted.test(`${active.map(({ name }) => name)} | ${pending?.reason ?? ''}`)) return active;
         await setTimeout(50);

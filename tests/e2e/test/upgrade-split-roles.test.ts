@@ -71,8 +71,8 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
     /** Returns a check that all of it is still there, which consumes it. */
     const leaveBacklog = async (mail: string, bills: string) => {
       const commands = await publishTraffic(first, TRAFFIC_MIB);
-      await run('queues', 'add', mail, '--filter', mail, '--retry-delay', '30m');
-      await run('queues', 'add', bills, '--filter', bills, '--max-deliveries', '1');
+      await run('queues', 'add', mail, '--filter', mail, '--any-consumer', '--retry-delay', '30m');
+      await run('queues', 'add', bills, '--filter', bills, '--any-consumer', '--max-deliveries', '1');
       for (const queue of [mail, bills]) {
         const rejected = await rejectJobs(second, `$share/${queue}/${queue}`);
         await publish(first, queue, JOBS);

@@ -151,6 +151,7 @@ export class Cluster {
       ...(node.app !== 'broker-only' && { roles: node.roles }), // it decides whether it stores messages
       ...(this.selectsDirectLink(node) && { 'mqtt.cluster.bind': `0.0.0.0:${BROKER_PORT}` }),
       data_path: '/data',
+      'http.open': ['health', 'metrics', 'status', 'clients', 'brokers'],
       'mqtt.listeners.ws.bind': 'off',
     };
     return { own, shared: this.shared };

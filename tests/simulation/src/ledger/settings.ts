@@ -9,6 +9,9 @@ import { DAY_MS, type Run } from './features.js';
 export const STREAM_ROOT = 's';
 /** The topics of a stream that begins in memory. */
 export const MEMORY_ROOT = 'm';
+/** Every reader may join every queue. Unlike `consumers = "*"`, the previous release accepts this too. */
+const SHARE_RULES = ['allow subscribe #'];
+
 /** Each of these queues may have a stream to itself, so that a count of offsets is a count of its messages. */
 export const PRIVATE_QUEUES = ['q0', 'q1', 'q2', 'q3'];
 export const PRIVATE_ROOT = 'p';
@@ -40,7 +43,7 @@ export class Settings {
   get options(): Pick<BrokerOptions, 'engine' | 'auth' | 'quotas'> {
     const features = this.#features;
     return {
-      auth: { acl: { rules: this.#rules } },
+      auth: { acl: { rules: this.#rules, shareRules: SHARE_RULES } },
       quotas: this.#quotas,
       engine: {
         streams: this.#streams,
@@ -69,6 +72,7 @@ export class Settings {
         'queues.limited.retry_delay': `${retryDelayMs}ms`,
       }),
       'mqtt.acl.rules': this.#rules,
+      'mqtt.acl.share_rules': SHARE_RULES,
       'mqtt.cluster.message_shards': this.shards,
       'mqtt.presence.enabled': features.has('presence'),
       'journal.retention': `${this.retentionMs}ms`,

@@ -22,6 +22,7 @@ const KEY_FILE = '/etc/jwt.key';
 const SETTINGS = {
   'mqtt.auth.jwt.key_file': KEY_FILE,
   'mqtt.auth.jwt.algorithms': ['HS256'],
+  'mqtt.acl.share_rules': ['allow subscribe #'],
   'queues.keyed.filter': 'keyed/#',
   'queues.keyed.strategy': 'hash_topic',
   'queues.mixed.filter': 'mixed/#',
