@@ -2,8 +2,8 @@
 
 import { writeFile } from 'node:fs/promises';
 import { until } from './eventually.js';
-import type { ServingTogether } from './serving-together.js';
 import { fetchAsAdmin } from './node-report.js';
+import type { ServingTogether } from './serving-together.js';
 
 /** Writes the file, reloads these nodes, and returns the arguments with which a node reads it. */
 export async function configureShards(

@@ -8,9 +8,9 @@ import { hasRedis, RedisServer } from '../../../packages/storage-adapter/test/re
 import { skipAloud, until } from '../../../packages/storage-adapter/test/servers.js';
 import { cleanUp, cleanups, connect, DASHBOARD, resume } from '../src/clients.js';
 import { installWith } from '../src/installed-program.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
-import { fetchAsAdmin } from '../src/node-report.js';
 
 afterEach(cleanUp);
 
@@ -73,7 +73,9 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
       await writeFile(file, 'streams.orders.filter = "orders/#"');
       node.serverOf(1).signal('SIGHUP');
       await until(async () => {
-        const { streams } = JSON.parse(await (await fetchAsAdmin(node.pathOf(1), `http://${node.http.get(1)}/status`)).text());
+        const { streams } = JSON.parse(
+          await (await fetchAsAdmin(node.pathOf(1), `http://${node.http.get(1)}/status`)).text(),
+        );
         return streams.active.length === 1;
       });
       await Promise.all(ORDERS.map((order) => shop.publishAsync('orders/new', order, { qos: 2 })));

@@ -8,9 +8,9 @@ import { cleanUp, connect, received } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE } from '../src/earlier-server.js';
 import { eventually, until } from '../src/eventually.js';
 import { Http2Proxy } from '../src/http2-proxy.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { freePort, PLAINTEXT, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
-import { fetchAsAdmin } from '../src/node-report.js';
 
 const BROKERS = [2, 3];
 const SERVICE = 'BrokerLinkService';
@@ -98,7 +98,9 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
       await cluster.run(node, settings.get(node), { peers });
       await load.allGoOn();
       await eventually(async () => {
-        const { brokers } = JSON.parse(await (await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`)).text());
+        const { brokers } = JSON.parse(
+          await (await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`)).text(),
+        );
         expect(brokers).toEqual({ here: node, nodes: BROKERS, silent: [], drained: [], fallback });
       });
     }

@@ -6,9 +6,9 @@ import { afterEach, expect, it } from '@jest/globals';
 import type { MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
 import { eventually } from '../src/eventually.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
-import { fetchAsAdmin } from '../src/node-report.js';
 
 afterEach(cleanUp);
 

@@ -5,9 +5,9 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { PLAINTEXT, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
-import { fetchAsAdmin } from '../src/node-report.js';
 
 const NODES = [1, 2, 3];
 /** A node that shuts down disconnects its clients at once. */
@@ -53,7 +53,11 @@ async function upgrade(): Promise<void> {
     for (const node of [1, 2]) await connect(cluster.urlOf(node), { clientId: `pump-${node}`, reconnectPeriod: 0 });
     const pumps = { clients: [1, 2].map((node) => ({ clientId: `pump-${node}`, node })), missing: [] };
     for (const node of [1, 2])
-      expect(await (await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/clients?matching=pump`)).json()).toMatchObject(pumps);
+      expect(
+        await (
+          await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/clients?matching=pump`)
+        ).json(),
+      ).toMatchObject(pumps);
     const kick = await run(1, 'clients', 'kick', 'pump-2');
     expect(kick.stdout || kick.stderr).toMatch(/on node 2 is disconnected/);
     expect((await run(2, 'clients', 'kick', 'pump-1')).stdout).toMatch(/on node 1 is disconnected/);

@@ -98,7 +98,9 @@ it('beside a stored configuration, a new broker serves without the plug-ins only
 });
 
 it('the preview of a reload names a narrowed subscription, and a queue that outlasts its table', async () => {
-  const { cluster, write, run } = await found(`${rules('red')}queues.mail = { filter = "red/mail/#", consumers = "*" }\n`);
+  const { cluster, write, run } = await found(
+    `${rules('red')}queues.mail = { filter = "red/mail/#", consumers = "*" }\n`,
+  );
   const consumer = await connect(cluster.urlOf(1), DASHBOARD);
   await consumer.subscribeAsync('red/#', { qos: 1 });
   await write('1.toml', rules('red/mail'));

@@ -10,6 +10,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { cleanUp } from '../src/clients.js';
 import { until } from '../src/eventually.js';
 import { commandsIn, Reader, type Typed } from '../src/manual.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import {
   freePort,
   PRECOMPILED,
@@ -18,7 +19,6 @@ import {
   type ServerOptions,
   ServerProcess,
 } from '../src/server-process.js';
-import { fetchAsAdmin } from '../src/node-report.js';
 import { SteadyFeed } from '../src/steady-feed.js';
 
 const META = [1, 2, 3];

@@ -11,9 +11,9 @@ import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { eventually } from '../src/eventually.js';
+import { fetchAsAdmin } from '../src/node-report.js';
 import { PLAINTEXT } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
-import { fetchAsAdmin } from '../src/node-report.js';
 
 interface StreamsStatus {
   readonly active: readonly { readonly name: string; readonly sinceMs: number }[];

@@ -2,9 +2,9 @@ import {
   bindFlag,
   enabledListeners,
   formatAddress,
-  parseAddress,
   type HttpHandler,
   loadHttpTls,
+  parseAddress,
   RuntimeError,
   startHttpServer,
 } from '@robustmq/node-runtime';
@@ -22,8 +22,8 @@ import {
   writeServerFile,
 } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nextTurn } from '@robustmq/stdx/pause';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { MetricsHistory } from '../peer-queries/metrics-history.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { loginUrl, newCode } from './login-sessions.js';
@@ -102,7 +102,13 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     metrics,
     ...nodeReports(node, cluster),
     others,
-    refuses: protectedRoutes({ config, token, grpcPort: () => parseAddress(node.addresses.get('grpc') ?? '')?.port, refusals: new RateLimitedLog(clock, log.child({ part: 'http' }), { level: 'info' }), identify: async (request) => (await dashboard()).identify(request) }),
+    refuses: protectedRoutes({
+      config,
+      token,
+      grpcPort: () => parseAddress(node.addresses.get('grpc') ?? '')?.port,
+      refusals: new RateLimitedLog(clock, log.child({ part: 'http' }), { level: 'info' }),
+      identify: async (request) => (await dashboard()).identify(request),
+    }),
   };
   const tls = await loadHttpTls(config.http.tls);
   const proxies = [...enabledListeners(config.mqtt.listeners), config.kafka, config.kafka.tls].flatMap((listener) =>

@@ -86,7 +86,10 @@ export class RuntimeSettings {
     const { engine } = this.#options;
     const { decoder } = this.#connections.deps.limits;
     const resolved = resolveLimits(limits);
-    const applyQueues = queues === undefined ? undefined : this.#shareGroups.prepare(queues, this.#access.rulesWith(undefined, rules, aclDefault).acl);
+    const applyQueues =
+      queues === undefined
+        ? undefined
+        : this.#shareGroups.prepare(queues, this.#access.rulesWith(undefined, rules, aclDefault).acl);
     if (claims !== undefined) this.#addClaims(claims);
     await this.#access.reload(rules, aclDefault, previousRules);
     this.#connections.limitConnects(resolved);
