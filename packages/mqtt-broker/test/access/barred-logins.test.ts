@@ -15,7 +15,8 @@ const RECORD = await encodeUser({ password: 'secret', scram: 'kept', role: undef
 const ANN = { username: 'ann', password: Buffer.from('secret'), clientId: 'desk' };
 const PERSISTENT = { ...ANN, cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
 
-const readerOf = ({ broker }: TestBroker) => broker.readers.open({ address: '127.0.0.1', port: 1, scope: 'loopback' });
+const readerOf = ({ running }: TestBroker) =>
+  running.readers.open({ address: '127.0.0.1', port: 1, scope: 'loopback' });
 
 describe('A user with a role', () => {
   async function start(role: UserRole | undefined, acl: AclOptions = {}) {

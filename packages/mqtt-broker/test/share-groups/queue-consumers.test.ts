@@ -89,7 +89,7 @@ describe('Beside access rules', () => {
 
   it('an entry that was not checked against them declares a queue that no client can take from', async () => {
     await using test = await TestBroker.start({ auth: { acl: { rules: RULES } } });
-    await test.broker.admin.shareGroups.prepare({ q: { filter: 'jobs/#' } })();
+    await test.running.admin.shareGroups.prepare({ q: { filter: 'jobs/#' } })();
     expect(consumersOf(test)).toEqual([]);
   });
 
