@@ -98,7 +98,7 @@ describe('A token', () => {
       for (const fields of [{ username, password }, { username: password.toString() }])
         expect((await test.open().connect(fields)).reasonCode).toBe(0x87);
       await expect(readerOf(test).logIn({ clientId: 'c', password })).rejects.toThrow('name of a password user');
-      expect((await test.open().connect({ username, password: 'secret' })).reasonCode).toBe(0);
+      expect((await test.open().connect({ clientId: username, username, password: 'secret' })).reasonCode).toBe(0);
     }
   });
 
