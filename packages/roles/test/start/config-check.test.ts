@@ -131,12 +131,11 @@ it('checks which node owns the data directory', async () => {
   expect(await check(`data_path=${directory}`)).toMatch(/cluster_name "other", not "robustmq"/);
 });
 
-it.each([
-  [['mqtt.acl.rules=["allow all #"]'], 1],
-  [['mqtt.acl.rules=["allow all #"]', 'queues.q.consumers=["worker"]'], 0],
-  [[], 0],
-])('warns about an open queue only on a server with access rules: %j', async (settings, count) => {
-  const lines: string[] = [];
-  await checkConfig({ app, loaded: load(['queues.q.filter=jobs/#', ...settings]) }, (line) => void lines.push(line));
-  expect(lines.filter((line) => line.includes('queues.q.consumers'))).toHaveLength(count);
+it('before the first start, refuses a queue without consumers only beside access rules', async () => {
+  const queue = [`data_path=${join(directory, 'new')}`, 'queues.q.filter=jobs/#'];
+  const checked = (...settings: string[]) => checkConfig({ app, loaded: load([...queue, ...settings]) }, () => {});
+  const rules = 'mqtt.acl.rules=["allow all #"]';
+  await expect(checked(rules)).rejects.toThrow('queues.q.consumers');
+  for (const settings of [[], [rules, 'queues.q.consumers=["worker"]'], [rules, 'queues.q.consumers=*']])
+    await checked(...settings);
 });
