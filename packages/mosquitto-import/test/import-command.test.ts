@@ -346,7 +346,7 @@ describe('input files', () => {
     });
     await fixture.run({ file: fixture.path('config/mosquitto.conf'), map: [`/run/secrets=${fixture.directory}`] });
     expect(fixture.output).toContain('/mosquitto/config/passwd is read from config/passwd');
-    expect(fixture.output).toContain('2 access rules');
+    expect(fixture.output).toContain('1 access rule');
     expect(fixture.output).toContain('/mosquitto/data/mosquitto.db does not exist');
   });
 

@@ -135,7 +135,8 @@ function grantsDenied({ rule: grant, set }: RuleEntry, { rule: denial, set: ownS
   const levelsOf = ({ topicFilter }: AclRule): string[] =>
     topicFilter.replace(/\$\{([^}]*)\}/g, (_, name: string) => known[name] ?? ANY_LEVEL).split('/');
   const widest = (levels: string[]): string => levels.map((one) => (one.includes(ANY_LEVEL) ? '+' : one)).join('/');
-  const [granted, denied] = [levelsOf(grant), levelsOf(denial)];
+  const granted = levelsOf(grant);
+  const denied = levelsOf(denial);
   if (!overlaps(widest(granted), widest(denied))) return false;
   const named = granted.flatMap((level, at) => {
     const value = denied[at] ?? '+';
