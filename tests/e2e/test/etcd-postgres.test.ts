@@ -12,6 +12,7 @@ import { installWith } from '../src/installed-program.js';
 import { blocksIn, commandsIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
+const SAMPLE = 'replace-this-with-a-long-random-text';
 const PAGE = 'docs/backends.md';
 const BACKUP_PAGE = 'docs/reference/backup.md';
 const READY = /"msg":"ready"/;
@@ -60,7 +61,10 @@ afterEach(cleanUp);
         .replace(/etcd\d\.example\.net:2379/g, etcdAt);
       const listeners = `[mqtt.listeners]\ntcp.bind = "127.0.0.1:${mqtt}"\nws.bind = "off"\n[http]\nbind = "127.0.0.1:0"\n`;
       await mkdir(join(directory, `${node}`));
-      await writeFile(join(directory, `${node}/robust-server.toml`), text + listeners);
+      await writeFile(
+        join(directory, `${node}/robust-server.toml`),
+        text.replace(SAMPLE, 'a secret of this test alone') + listeners,
+      );
     }
     const at = (node: number) => ({
       own: {

@@ -38,6 +38,24 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     await rm(root, { recursive: true, force: true });
   });
 
+  it('a single node generates its secret, and a second node that could not reach it is refused', async () => {
+    const env = { ROBUSTMQ_GRPC__SECRET: undefined };
+    const set = { ...settings, cluster_name: 'alone' };
+    const first = new ServerProcess({ dataPath: join(root, 'alone'), set, env });
+    await using _first = { [Symbol.asyncDispose]: async () => void (await first.end('SIGKILL')) };
+    const { grpc = '' } = await first.ready();
+    const flags = Object.entries({ ...set, 'grpc.bind': grpc }).flatMap((pair) => ['--set', pair.join('=')]);
+    expect(await runCommand(['publish', 'a', 'b', ...flags], { env })).toMatchObject({ code: 0 });
+    for (const [options, advice] of [
+      [{ env }, /grpc\.secret is required because this cluster also has node 1.*stop all of its nodes/],
+      [{}, /TLS is on here, but off there.*grpc\.tls\.from_secret = false/],
+    ] as const) {
+      const second = new ServerProcess({ set: { ...set, node_id: '2' }, ...options });
+      expect(await second.exited).toMatchObject({ code: 78 });
+      expect(second.transcript()).toMatch(advice);
+    }
+  }, 90_000);
+
   it('preserves acknowledged messages across kill -9 of the server and of etcd', async () => {
     const dataPath = join(root, 'kill');
     const start = () => new ServerProcess({ dataPath, set: { ...settings, cluster_name: 'kill' } });

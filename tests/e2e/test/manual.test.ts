@@ -434,6 +434,7 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     const [block] = blocksIn(root, EXPLICIT_IDS).filter(({ language }) => language === 'toml');
     const own = (block?.text ?? '')
       .replace(/node(\d)\.example\.net/g, (_, id) => addressOf(Number(id)))
+      .replace('replace-this-with-a-long-random-text', 'a secret of this test alone')
       .replace('/var/lib/robustmq', './data');
     await writeFile(join(directory, 'robust-server.toml'), change(own.replace('node_id = 1', `node_id = ${node}`)));
     return begin(EXPLICIT_IDS, 'robust-server start');

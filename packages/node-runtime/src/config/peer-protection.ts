@@ -31,11 +31,14 @@ export function secretSource({
 }): 'settings' | 'own' | 'shared' {
   // assertClusterSecret() covers `join`.
   if (grpc.secret !== undefined || grpc.tls.ca !== undefined || join !== undefined) return 'settings';
-  if (roles.includes('meta') && meta.peers.size <= 1 && !meta.join) return 'own';
+  // Whether a node with etcd is alone shows only when it starts.
+  if (meta.backend === 'etcd' || (roles.includes('meta') && meta.peers.size <= 1 && !meta.join)) return 'own';
   if (isLocalCluster) return 'shared';
-  const because = meta.backend === 'etcd' ? 'meta.backend is etcd' : 'meta.peers lists other nodes';
-  throw new RuntimeError(
+  throw secretRequired('meta.peers lists other nodes');
+}
+
+export const secretRequired = (because: string): RuntimeError =>
+  new RuntimeError(
     'CONFIG_INVALID',
     `grpc.secret is required because ${because}, also on one machine: set ROBUSTMQ_GRPC__SECRET or grpc.secret to the same value on every node, such as the output of openssl rand -hex 32. ${STOP_ALL_ADVICE}`,
   );
-}

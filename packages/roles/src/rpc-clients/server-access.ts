@@ -30,14 +30,16 @@ export async function withServerAccess(config: Config, target: Target): Promise<
   const { address, callsMetadata, isModeGiven, askStatus } = target;
   const { grpc, meta, join } = config;
   const listed = [...meta.peers.values(), ...(join ?? [])];
-  const callsOthers =
-    callsMetadata && (meta.backend === 'etcd' || (listed.length > 0 && !listed.some((one) => isSame(one, address))));
+  const callsEtcd = callsMetadata && meta.backend === 'etcd';
+  const callsOthers = callsMetadata && listed.length > 0 && !listed.some((one) => isSame(one, address));
   const named = await serverOn(config.data_path, address);
-  const port = named || callsOthers ? undefined : await locate(address);
+  const port = named || callsOthers || (callsEtcd && grpc.secret !== undefined) ? undefined : await locate(address);
   const found = named ?? (await serverOn(port?.dataPath, address));
   const { access, addresses } = found?.server ?? {};
   // A server of the previous release has addresses but no `access`, and may have found the file of a later one.
   const isEarlier = addresses?.['grpc'] !== undefined && access === undefined;
+  // In etcd, the cluster's name selects the metadata, so another server's name must not replace it.
+  if (callsEtcd && access !== undefined && access.clusterName !== config.cluster_name) return config;
   const withTls = (isDerived: boolean): Config => ({
     ...config,
     cluster_name: access?.clusterName ?? config.cluster_name,
@@ -56,6 +58,7 @@ export async function withServerAccess(config: Config, target: Target): Promise<
   if (grpc.tls.ca !== undefined || join !== undefined) return config;
   if (access?.hasDerivedTls ?? port?.usesTls) {
     if (grpc.secret !== undefined) return withTls(true);
+    if (callsEtcd) return config; // most operations call no node
     throw new RuntimeError(
       'ACCESS_DENIED',
       "the shared secret is missing: run the command as the server's user, or with the server's --config or ROBUSTMQ_GRPC__SECRET",
