@@ -101,6 +101,12 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
   };
 }
 
+/** Whether the last server on the directory, running or not, was 0.14.0 or earlier. */
+export const isOfEarlierRelease = (dataPath: string): Promise<boolean> =>
+  readFile(join(dataPath, FILE), 'utf8')
+    .then((text) => JSON.parse(text).access === undefined)
+    .catch(() => false); // no server has run
+
 type BindSetting = 'http.bind' | 'grpc.bind';
 
 /**

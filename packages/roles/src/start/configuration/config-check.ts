@@ -47,13 +47,15 @@ interface ConfigCheck {
   /** The same with the stored configuration, if there is one. */
   readonly stored?: LoadedConfig;
   readonly context?: RunContext;
+  /** The errors that the caller has found. */
+  readonly refusals?: readonly string[];
   /** Whether TLS files that load, but do not work, are only a warning. Default false. */
   readonly toleratesTlsProblems?: boolean;
 }
 
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(
-  { app, loaded, stored = loaded, context, toleratesTlsProblems = false }: ConfigCheck,
+  { app, loaded, stored = loaded, context, refusals = [], toleratesTlsProblems = false }: ConfigCheck,
   print: (line: string) => unknown,
 ): Promise<void> {
   const { config } = loaded;
@@ -137,6 +139,7 @@ export async function checkConfig(
   }
   const refusal = await refusalAtRestart(stored, loaded);
   if (refusal !== undefined) problems.push(refusal);
+  problems.push(...refusals);
   const [firstProblem] = problems;
   if (firstProblem === undefined) return;
   const all = `${problems.length} errors:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;

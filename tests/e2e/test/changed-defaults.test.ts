@@ -1,0 +1,127 @@
+// `config check` names the changed defaults that affect an installation of 0.14.0, and their steps keep it working.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { CheckedLoad, LIGHT } from '../src/checked-load.js';
+import { cleanUp, connect } from '../src/clients.js';
+import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { eventually } from '../src/eventually.js';
+import { freePort, PLAINTEXT, runCommand, SECRET, ServerProcess } from '../src/server-process.js';
+import { ServingTogether } from '../src/serving-together.js';
+
+const NODES = [1, 2, 3];
+const launcher = launcherOf('a1ccd54a') ?? '';
+const TIMEOUT_MS = 240_000;
+const KEPT = { 'mqtt.auth.anonymous': 'loopback', 'mqtt.auth.session_takeover': 'any' };
+
+const flagsOf = (set: Record<string, string>) => Object.entries(set).flatMap((one) => ['--set', one.join('=')]);
+
+async function check(dataPath: string, set: Record<string, string> = {}) {
+  const { code, stdout, stderr } = await runCommand(['config', 'check', '--data-path', dataPath, ...flagsOf(set)]);
+  return { code, text: stdout + stderr };
+}
+
+async function expectNoDifference(cluster: ServingTogether): Promise<void> {
+  for (const node of NODES)
+    await eventually(async () => {
+      const { stdout } = await runCommand(['status', '--no-json', '--data-path', cluster.pathOf(node)]);
+      expect(stdout).toMatch(/ready/);
+      expect(stdout).not.toMatch(/differs|restart required/);
+    });
+}
+
+afterEach(cleanUp);
+
+(launcher ? describe : describe.skip)('An installation of 0.14.0', () => {
+  it(
+    'with a user and local anonymous clients fails the check until it has the step, and then loses nothing',
+    async () => {
+      await using files = await ServingTogether.prepare([1]);
+      const dataPath = files.pathOf(1);
+      const address = `127.0.0.1:${await freePort()}`;
+      const set = { 'mqtt.listeners.tcp.bind': address };
+      const old = new ServerProcess({ launcher, dataPath, set });
+      await old.ready();
+      expect((await check(dataPath)).text).not.toMatch(/anonymous|session_takeover/);
+      await runCommand(['users', 'add', 'ann', '--role', 'view', '--data-path', dataPath], { input: 'secret' });
+      const ann = await connect(`mqtt://${address}`, { clientId: 'laptop', username: 'ann', password: 'secret' });
+      expect(await check(dataPath)).toMatchObject({
+        code: 78,
+        text: expect.stringMatching(/refuse the clients "laptop"/),
+      });
+      await ann.endAsync();
+      await using load = await CheckedLoad.start([address], 1, LIGHT);
+      await load.allGoOn();
+      expect(await check(dataPath)).toMatchObject({
+        code: 78,
+        text: expect.stringMatching(
+          /http\.open.*session_takeover = "any".*refuse the anonymous.*anonymous = "loopback"/s,
+        ),
+      });
+      expect(await check(dataPath, KEPT)).toMatchObject({ code: 0, text: expect.not.stringMatching(/mqtt\.auth/) });
+      await old.end();
+      expect(await check(dataPath)).toMatchObject({ code: 0, text: expect.stringMatching(/anonymous = "loopback"/) });
+      const upgraded = new ServerProcess({ dataPath, set: { ...set, ...KEPT } });
+      await upgraded.ready();
+      await load.allGoOn();
+      expect((await load.end()).faults).toEqual([]);
+      expect((await check(dataPath)).text).not.toMatch(/changed default/);
+      await upgraded.end();
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'with plaintext peers fails the check until it has the step, and identical files show no difference',
+    async () => {
+      await using cluster = await ServingTogether.prepare(NODES);
+      await Promise.all(NODES.map((node) => cluster.run(node, KEPT, { launcher })));
+      const set = { ...cluster.settingsOf(1), ...KEPT };
+      expect(await check(cluster.pathOf(1), set)).toMatchObject({
+        code: 78,
+        text: expect.stringMatching(/refuse the other nodes.*grpc\.tls\.from_secret = false/),
+      });
+      expect((await check(cluster.pathOf(1), { ...set, ...PLAINTEXT })).code).toBe(0);
+      await cluster.end(1, 'SIGTERM');
+      await cluster.run(1, { ...KEPT, ...PLAINTEXT });
+      await expectNoDifference(cluster);
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'with joined nodes and a stored configuration is upgraded under load',
+    async () => {
+      await using cluster = await ServingTogether.prepare(NODES);
+      const set = { 'mqtt.cluster.drain_delay': '0s' };
+      const env = { ROBUSTMQ_GRPC__SECRET: SECRET };
+      const run = (...args: string[]) =>
+        runCommand([...args, '--data-path', cluster.pathOf(1), ...flagsOf(cluster.settingsOf(1, 'join'))], { env });
+      const apply = async (text: string) => {
+        writeFileSync(join(cluster.directory, 'cluster.toml'), `mqtt.limits.max_inflight = 1024\n${text}`);
+        expect(await run('config', 'apply', join(cluster.directory, 'cluster.toml'), '--yes')).toMatchObject({
+          code: 0,
+        });
+      };
+      await Promise.all(NODES.map((node) => cluster.run(node, set, { launcher, env, peers: 'join' })));
+      await apply('');
+      await run('users', 'add', 'ann', '--generate');
+      await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
+      await load.allGoOn();
+      expect((await run('config', 'check')).stderr).toMatch(/anonymous clients.*add to the stored configuration/);
+      await apply('mqtt.auth.anonymous = "loopback"\n');
+      expect(await run('config', 'check')).toMatchObject({ code: 0, stderr: '' });
+      await untilReplicated(cluster.http.values());
+      for (const node of NODES) {
+        await cluster.end(node, 'SIGTERM');
+        await cluster.run(node, set, { env, peers: 'join' });
+        await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());
+        await load.allGoOn();
+        if (node === 1) await expectNoDifference(cluster);
+      }
+      expect((await load.end()).faults).toEqual([]);
+    },
+    TIMEOUT_MS,
+  );
+});
