@@ -48,7 +48,6 @@ read -r -a ports <<<"$(node -e '
     for (const s of servers) s.close();
   });')"
 
-# etcd, whose authentication is off, ignores the user.
 secret=the-secret-of-the-comparison
 
 start_ours() {
@@ -92,17 +91,17 @@ start_ours
 start_etcd
 ours="127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
 real="127.0.0.1:${ports[3]},127.0.0.1:${ports[4]},127.0.0.1:${ports[5]}"
-export ETCDCTL_USER="any:$secret"
-wait_for "$ours" ours
+ETCDCTL_USER="any:$secret" wait_for "$ours" ours
 wait_for "$real" etcd
-for each in "${ours//,/ }" "${real//,/ }"; do for endpoint in $each; do wait_for "$endpoint" "$endpoint"; done; done
+for endpoint in ${ours//,/ }; do ETCDCTL_USER="any:$secret" wait_for "$endpoint" "$endpoint"; done
+for endpoint in ${real//,/ }; do wait_for "$endpoint" "$endpoint"; done
 # The nodes register after their ports have opened, and those writes would shift the revisions.
 for _ in $(seq 240); do
   [ "$(grep -l '"msg":"ready"' "$work"/ours-*.log | wc -l)" = 3 ] && break
   sleep 0.25
 done
 
-"$here/etcdctl-session.sh" "$ours" "$work" "$perf" >"$work/ours.txt" 2>&1 &
+ETCDCTL_USER="any:$secret" "$here/etcdctl-session.sh" "$ours" "$work" "$perf" >"$work/ours.txt" 2>&1 &
 session=$!
 "$here/etcdctl-session.sh" "$real" "$work" "$perf" >"$work/etcd.txt" 2>&1
 wait "$session"
