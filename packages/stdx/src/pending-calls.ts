@@ -19,6 +19,20 @@ export class PendingCalls {
     return call.finally(this.#onSettled);
   }
 
+  /** Like track(), for a call whose failure goes to `onError` instead of causing an unhandled rejection. */
+  watch(call: Promise<unknown>, onError: (error: unknown) => void): void {
+    if (this.#isClosed || this.#clock.keepAlive === undefined) {
+      call.catch(onError);
+      return;
+    }
+    this.#count++;
+    this.#release ??= keepProcessAlive(this.#clock);
+    call.then(this.#onSettled, (error: unknown) => {
+      this.#onSettled();
+      onError(error);
+    });
+  }
+
   /** Tracks the call that closes the component. Calls that outlast it may never settle. */
   closeAfter(closing: Promise<void>): Promise<void> {
     const close = (): void => this.close();
