@@ -43,7 +43,8 @@ export class Settings {
   get options(): Pick<BrokerOptions, 'engine' | 'auth' | 'quotas'> {
     const features = this.#features;
     return {
-      auth: { acl: { rules: this.#rules, shareRules: SHARE_RULES } },
+      // A client narrows its permissions by logging in under another name.
+      auth: { sessionTakeover: 'any', acl: { rules: this.#rules, shareRules: SHARE_RULES } },
       quotas: this.#quotas,
       engine: {
         streams: this.#streams,
@@ -71,6 +72,7 @@ export class Settings {
         'queues.limited.max_deliveries': deliveriesMax,
         'queues.limited.retry_delay': `${retryDelayMs}ms`,
       }),
+      'mqtt.auth.session_takeover': 'any',
       'mqtt.acl.rules': this.#rules,
       'mqtt.acl.share_rules': SHARE_RULES,
       'mqtt.cluster.message_shards': this.shards,
