@@ -196,7 +196,12 @@ export class RandomApplication {
       this.#server = createServer(this.#aedes.handle).listen(0, '127.0.0.1');
       await once(this.#server, 'listening');
     } else {
-      this.#broker = await createBroker({ ...options, port: 0, hooks: this.api === 'embedded' ? this.#hooks() : {} });
+      this.#broker = await createBroker({
+        ...options,
+        auth: { anonymous: 'loopback' },
+        port: 0,
+        hooks: this.api === 'embedded' ? this.#hooks() : {},
+      });
       this.#aedes = this.#broker.aedes;
     }
     this.port = ((this.#server?.address() ?? this.#broker.addresses[0]) as AddressInfo).port;
