@@ -167,7 +167,7 @@ shown "compaction NEWEST --physical" compaction "$newest" --physical
 echo "# the cluster"
 run member list
 run -w json member list
-run endpoint health --cluster
+run endpoint health
 run -w json endpoint status
 echo "$ etcdctl endpoint hashkv: how many answers, how many hashes"
 ctl -w json endpoint hashkv | node -e '
@@ -204,7 +204,7 @@ shown "member update ID" member update "${added:-abc}" --peer-urls=http://127.0.
 shown "member remove ID" member remove "${added:-abc}"
 shown "member remove ID of nobody" member remove abcdef0123456789
 run member list
-run -w fields endpoint status --cluster
+run -w fields endpoint status
 run endpoint health
 echo "$ etcdctl snapshot save"
 { etcdctl --endpoints="$first" --command-timeout=5s snapshot save "$scratch/snapshot.db" 2>/dev/null; echo "=> $?"; } | tidy
