@@ -4,6 +4,7 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { Access } from './access/auth-setup.js';
@@ -55,7 +56,7 @@ import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import { check } from './protocol/errors.js';
 import type { ConsumeOptions, StreamMessage } from './publishing/streams/in-process-consumers.js';
 import { AccessQueries } from './running/access-queries.js';
-import { ClientConnections } from './running/client-connections.js';
+import { CLOSE_ANSWERS_MS_MAX, ClientConnections } from './running/client-connections.js';
 import { ClientListeners } from './running/client-listeners.js';
 import { ClientMover } from './running/client-mover.js';
 import { type QuotaReconfiguration, RuntimeSettings, type ServerReconfiguration } from './running/runtime-settings.js';
@@ -467,6 +468,10 @@ export class RunningBroker implements Broker {
     const listeners = this.#listeners.close();
     const emptied = connections.emptied();
     const untilMs = this.#willsUntilMs?.() ?? Number.POSITIVE_INFINITY;
+    // A message is delivered once it is stored, so a client that is disconnected earlier would miss it.
+    const { clock } = connections.deps;
+    const drained = connections.all.size > 0 && clock.now() < untilMs ? this.#pubSub.drain() : undefined;
+    if (drained !== undefined) await waitAtMost(clock, CLOSE_ANSWERS_MS_MAX, drained);
     await this.#engine.disconnectForShutdown(() => connections.disconnectAll(untilMs), untilMs);
     if (connections.all.size > 0) await emptied;
     connections.sockets.close();

@@ -22,7 +22,7 @@ type Connects = ResolvedBrokerOptions['connects'];
 const REFUSING_MAX = 64;
 
 /** How long close() waits for storage to answer a publisher. A shutdown has further steps. */
-const CLOSE_ANSWERS_MS_MAX = 2_000;
+export const CLOSE_ANSWERS_MS_MAX = 2_000;
 
 function disconnectAtShutdown(connection: Connection): void {
   const disconnect = (): void => connection.disconnect(ReasonCode.serverShuttingDown, 'operator');

@@ -117,6 +117,50 @@ it('Messages have defaults, and payloads may be text or bytes', async () => {
   }
 });
 
+describe('close() with a publish() that nobody has awaited', () => {
+  /** A persistent session matches, so the message is delivered only when it is stored. */
+  async function subscribed() {
+    const broker = await TestBroker.start({});
+    const session = await broker.connect({ clientId: 'kept', properties: { sessionExpiryInterval: 3600 } });
+    await session.subscribe('status', { qos: 1 });
+    const watcher = await broker.connect();
+    await watcher.subscribe('status');
+    return { broker, watcher };
+  }
+
+  it('delivers the message before it disconnects the clients', async () => {
+    const { broker, watcher } = await subscribed();
+    const release = broker.holdAppends();
+    void broker.broker.publish({ topicName: 'status', payload: 'offline' });
+    const closed = broker.broker.close();
+    await broker.idle();
+    release();
+    expect(String((await watcher.receive('publish')).payload)).toBe('offline');
+    await closed;
+    await broker.close();
+  });
+
+  it('disconnects the clients although storage does not answer', async () => {
+    const { broker, watcher } = await subscribed();
+    const release = broker.holdAppends();
+    void broker.broker.publish({ topicName: 'status', payload: 'offline' });
+    const closed = broker.broker.close();
+    await broker.advance(2000);
+    await watcher.receive('disconnect');
+    release();
+    await closed;
+    await broker.close();
+  });
+
+  it('ends although storage fails', async () => {
+    const { broker } = await subscribed();
+    broker.failAppends('UNAVAILABLE');
+    const published = broker.broker.publish({ topicName: 'status', payload: 'offline' });
+    await broker.close();
+    await expect(published).rejects.toThrow();
+  });
+});
+
 describe('After close()', () => {
   /** Returns a closed broker with an offline session. */
   async function closedBroker(options: TestBrokerOptions = {}) {
