@@ -326,6 +326,7 @@ describe('Authenticators', () => {
       maySubscribe: () => 'allow',
     };
     await using broker = await start({
+      auth: { anonymous: 'loopback' },
       hooks: {
         authorizer,
         authenticators: [
