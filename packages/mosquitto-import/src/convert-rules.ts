@@ -55,6 +55,13 @@ export function convertRules(all: readonly ListenerAccess[], conversion: Convers
   settings.set('mqtt.acl.default', 'deny');
   settings.set('mqtt.acl.rules', lines);
   report.add('imported', counted(lines.length, 'access rule'));
+  // An imported session has no owner, and Mosquitto accepts subscriptions that its user may not read. The default
+  // would refuse that user, and also one whose client id dynamic security assigns to another.
+  settings.set('mqtt.auth.session_takeover', 'any');
+  report.add(
+    'imported',
+    'as in Mosquitto, any user can end a session by taking its client id. Once each client has reconnected, remove mqtt.auth.session_takeover',
+  );
   report.add('differs', 'a client that may not publish to its will topic is refused; Mosquitto only drops the will');
   for (const access of served) reportDifferences(access, report);
 

@@ -227,6 +227,12 @@ describe('users and rules', () => {
     expect(listeners.tcp.auth.password_file).toMatch(/passwords-1883$/);
   });
 
+  it('lets any user take a session only beside access rules, which could lock its user out', async () => {
+    const { auth, output } = await imported(`${USERS}\nacl_file DIR/acl`);
+    expect([auth.session_takeover, output]).toEqual(['any', expect.stringContaining('mqtt.auth.session_takeover')]);
+    expect((await imported(USERS)).auth.session_takeover).toBeUndefined();
+  });
+
   it('names the shared subscriptions that an ACL file allowed', async () => {
     expect((await imported(`${USERS}\nacl_file DIR/acl`)).output).toContain(
       'conf:2: a shared subscription is rejected',
