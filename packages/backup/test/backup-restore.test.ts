@@ -38,7 +38,7 @@ import { checkBackup } from '../src/backups/check-backup.js';
 import { DirectoryStore } from '../src/backups/directory-store.js';
 import { checkCommand, listCommand } from '../src/backups/read-commands.js';
 import { restoreBackup } from '../src/backups/restore-backup.js';
-import { differingSettings } from '../src/backups/settings-difference.js';
+import { differingSettings, hasAccessRules } from '../src/backups/settings-difference.js';
 import { restoreCluster } from '../src/recovery/restore-command.js';
 
 const FORMAT_1 = fileURLToPath(new URL('backup-format-1', import.meta.url));
@@ -148,6 +148,25 @@ describe('a restore', () => {
     const peers = ['meta.peers.5=127.0.0.1:1228', `meta.peers.2=127.0.0.1:${(peer.address() as AddressInfo).port}`];
     await expect(restore(FORMAT_1, ...peers)).rejects.toThrow('node 2 of meta.peers is running');
     expect(await readdir(directory)).toEqual([]);
+  });
+
+  it.each([
+    [[], false],
+    [['mqtt.acl.default=allow'], false],
+    [['mqtt.acl.rules=["allow all a/#"]'], true],
+    [['mqtt.acl.default=deny'], true],
+    [['mqtt.acl.http.url=http://127.0.0.1:1'], true],
+    [['mqtt.auth.http.url=http://127.0.0.1:1', 'mqtt.auth.http.acl_field=acl'], true],
+    [
+      [
+        'mqtt.auth.jwt.jwks_url=https://127.0.0.1:1',
+        'mqtt.auth.jwt.algorithms=["RS256"]',
+        'mqtt.auth.jwt.acl_claim=acl',
+      ],
+      true,
+    ],
+  ])('knows whether the settings %j restrict topics', (set, restricts) => {
+    expect(hasAccessRules(printConfig(configWith(...set)))).toBe(restricts);
   });
 
   it('lists the settings that differ, without secrets', async () => {
