@@ -1,10 +1,11 @@
 // `config check` names the changed defaults that affect an installation of 0.14.0, and their steps keep it working.
 
+import { spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
-import { cleanUp, connect } from '../src/clients.js';
+import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { eventually } from '../src/eventually.js';
 import { freePort, PLAINTEXT, runCommand, SECRET, ServerProcess } from '../src/server-process.js';
@@ -68,6 +69,47 @@ afterEach(cleanUp);
       expect((await load.end()).faults).toEqual([]);
       expect((await check(dataPath)).text).not.toMatch(/changed default/);
       await upgraded.end();
+    },
+    TIMEOUT_MS,
+  );
+
+  (spawnSync('kcat', ['-V']).error ? it.skip : it)(
+    'with a local Kafka consumer names it before the first user, and then fails the check',
+    async () => {
+      await using files = await ServingTogether.prepare([1]);
+      const dataPath = files.pathOf(1);
+      const address = `127.0.0.1:${await freePort()}`;
+      const set = { 'kafka.bind': address, 'streams.orders.filter': 'orders/#' };
+      const addUser = ['users', 'add', 'ann', '--generate', '--data-path', dataPath];
+      const current = new ServerProcess({ dataPath: join(files.directory, 'current'), set });
+      await current.ready();
+      const consume = () => {
+        const consumer = spawn('kcat', ['-b', address, '-G', 'billing', '-X', 'client.id=ledger', 'orders'], {
+          stdio: 'ignore',
+        });
+        cleanups.push(async () => void consumer.kill('SIGKILL'));
+      };
+      consume();
+      await eventually(async () => {
+        const { stdout, stderr } = await runCommand([
+          ...addUser.with(-1, join(files.directory, 'current')),
+          '--dry-run',
+        ]);
+        expect(stdout + stderr).toMatch(/disconnected: .{0,2}ledger/);
+      });
+      await current.end();
+      const old = new ServerProcess({ launcher, dataPath, set });
+      await old.ready();
+      await runCommand(addUser);
+      consume();
+      await eventually(async () =>
+        expect(await check(dataPath, set)).toMatchObject({
+          code: 78,
+          text: expect.stringMatching(/Kafka consumers "ledger".*anonymous = "loopback"/),
+        }),
+      );
+      expect((await check(dataPath, { ...set, ...KEPT })).code).toBe(0);
+      await old.end();
     },
     TIMEOUT_MS,
   );

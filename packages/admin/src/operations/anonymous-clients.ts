@@ -3,7 +3,7 @@
 import { type AccessStore, isBridge } from '@robustmq/mqtt-broker/access';
 import { type Config, enabledListeners, isLoopback, parseAddress } from '@robustmq/node-runtime';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
-import type { ClientList } from '../api-schemas/index.js';
+import type { ClientList, KafkaGroupList } from '../api-schemas/index.js';
 import { int } from '../peer-queries/status-descriptions.js';
 
 const PAGE_CLIENTS = 1000;
@@ -35,6 +35,15 @@ export async function anonymousClients(list: ListClients, state: 'local' | 'offl
     }
   }
   return [...ids];
+}
+
+export type ListKafkaGroups = (query: { limit: number }) => Promise<Pick<KafkaGroupList, 'items'>>;
+
+/** Returns the ids of the group members on their node's machine. A group does not record whether they have logged in. */
+export async function localKafkaConsumers(list: ListKafkaGroups): Promise<string[]> {
+  const { items } = await list({ limit: PAGE_CLIENTS });
+  const members = items.flatMap((group) => group.members).filter(({ host }) => isLoopback(host));
+  return [...new Set(members.map(({ clientId }) => clientId))];
 }
 
 export function nameClients(ids: readonly string[]): string {
@@ -77,12 +86,14 @@ export interface AnonymousAccessEnd {
 export async function endOfAnonymousAccess(
   config: Listening,
   store: Pick<AccessStore, 'count' | 'hasHad'>,
-  list: ListClients | undefined,
+  lists: { readonly clients: ListClients; readonly kafkaGroups: ListKafkaGroups } | undefined,
 ): Promise<AnonymousAccessEnd | undefined> {
   if (!hasAnonymousDefault(config) || hasConfiguredLogin(config) || !checksPasswords(config)) return undefined;
   if ((await store.count('users')) > 0 || (await store.hasHad('users'))) return undefined;
-  const local = list ? await anonymousClients(list, 'local') : [];
-  const offline = list ? await anonymousClients(list, 'offline') : [];
+  // A failing Kafka listener must not prevent the first user.
+  const consumers = lists ? await localKafkaConsumers(lists.kafkaGroups).catch(() => []) : [];
+  const local = lists ? [...(await anonymousClients(lists.clients, 'local')), ...consumers] : [];
+  const offline = lists ? await anonymousClients(lists.clients, 'offline') : [];
   const hasExceptions = enabledListeners(config.mqtt.listeners).some(({ auth }) => auth.anonymous !== undefined);
   const sentences = [
     `this is the first user, so clients on the server's machine need a login too${hasExceptions ? ', except on listeners that set auth.anonymous' : ''}`,

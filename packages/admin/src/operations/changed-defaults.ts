@@ -16,6 +16,8 @@ export interface InstallationFacts {
   readonly hasPeers: boolean;
   /** The ids of the connected anonymous clients on the machine of their node. */
   readonly localAnonymous: readonly string[];
+  /** The ids of the Kafka consumers on the machine of their node, with or without a login. */
+  readonly localConsumers: readonly string[];
   /** The users with the role view or read to whom no allow rule applies, and the ids of their connected clients. */
   readonly barredUsers: ReadonlyMap<string, readonly string[]>;
   /** Whether a bridge of another broker has published its state, which no rule allows. */
@@ -79,10 +81,14 @@ const openRoutes: Check = ({ loaded: { config, given } }) =>
 const anonymousAccess: Check = (installation) => {
   const { loaded, facts } = installation;
   if (!hasAnonymousDefault(loaded.config) || !mayHaveLogins(installation)) return false;
-  const { localAnonymous: ids = [] } = facts ?? {};
+  const { localAnonymous: ids = [], localConsumers: consumers = [] } = facts ?? {};
+  const refused = [
+    ids.length > 0 && `the anonymous clients ${nameClients(ids)}`,
+    consumers.length > 0 && `the Kafka consumers ${nameClients(consumers)}, unless they log in`,
+  ];
   return {
     text: `once a login exists, local clients need one too. To keep admitting them, and the clients of a local proxy, ${add(KEEP_LOCAL_CLIENTS, installation)} (to refuse them, set "nowhere")`,
-    refuses: ids.length > 0 && `the anonymous clients ${nameClients(ids)}`,
+    refuses: refused.filter(Boolean).join(', and ') || false,
   };
 };
 

@@ -14,10 +14,11 @@ type KafkaGroupAdmin = NonNullable<NonNullable<Node['facts']['brokerInstance']>[
 type Method = keyof KafkaGroupAdmin;
 type Outcome<Name extends Method> = Awaited<ReturnType<KafkaGroupAdmin[Name]>>;
 type Accepted<Name extends Method> = Exclude<Outcome<Name>, { readonly refused: string }>;
+type KafkaContext = Context<'cluster'> & { readonly node?: Node };
 
 /** Returns this node if it has a Kafka listener, or else the others that have one. */
-async function kafkaNodes({ node, meta }: Context<'node'>): Promise<number[]> {
-  if (node.facts.brokerInstance?.kafkaGroups !== undefined) return [node.config.node_id];
+async function kafkaNodes({ node, meta }: KafkaContext): Promise<number[]> {
+  if (node?.facts.brokerInstance?.kafkaGroups !== undefined) return [node.config.node_id];
   const nodes = await listNodes(await meta());
   return nodes.filter(({ addresses }) => 'kafka' in addresses || 'kafka_tls' in addresses).map(({ nodeId }) => nodeId);
 }
@@ -26,7 +27,7 @@ async function kafkaNodes({ node, meta }: Context<'node'>): Promise<number[]> {
 async function call<Name extends Method>(
   method: Name,
   argument: Parameters<KafkaGroupAdmin[Name]>[0],
-  context: Context<'node'>,
+  context: KafkaContext,
 ): Promise<Accepted<Name>> {
   let failure = unavailable('No running node has a Kafka listener.', 'Set kafka.bind, and restart the node.');
   for (const node of await kafkaNodes(context)) {
@@ -51,14 +52,20 @@ export const listKafkaGroups = defineOperation({
   needs: 'node',
   input: z.strictObject(PAGE),
   output: KafkaGroupList,
-  run: async ({ limit, cursor }, context) => {
-    const after = decodeCursor(cursor);
-    if ((await kafkaNodes(context)).length === 0) return { items: [], enabled: false };
-    const groups = await call('list', { after, limit }, context);
-    const last = groups[limit - 1];
-    return { items: groups, nextCursor: last && encodeCursor(last.groupId), enabled: true };
-  },
+  run: pageOfKafkaGroups,
 });
+
+/** A command can call it too. Errors: as call(). */
+export async function pageOfKafkaGroups(
+  { limit, cursor }: { readonly limit: number; readonly cursor?: string | undefined },
+  context: KafkaContext,
+): Promise<KafkaGroupList> {
+  const after = decodeCursor(cursor);
+  if ((await kafkaNodes(context)).length === 0) return { items: [], enabled: false };
+  const groups = await call('list', { after, limit }, context);
+  const last = groups[limit - 1];
+  return { items: groups, nextCursor: last && encodeCursor(last.groupId), enabled: true };
+}
 
 export const getKafkaGroup = defineOperation({
   summary: 'Returns the current members, offsets and lag of a Kafka consumer group',
