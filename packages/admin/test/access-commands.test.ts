@@ -24,7 +24,7 @@ beforeAll(async () => {
   rpc = await startRpcServer({ bind, secret: SECRET, services: META_SERVICES }, { health, activity: () => undefined });
   const dataDirectory = join(await mkdtemp(join(tmpdir(), 'robustmq-roles-')), 'meta');
   meta = await startMeta({ nodeId: 1, clusterName: 'test', directory: dataDirectory, secret: SECRET }, { rpc });
-  broker = await TestBroker.start({ meta: meta.client });
+  broker = await TestBroker.start({ meta: meta.client, auth: { anonymous: 'loopback' } });
   flags = ['--set', `grpc.bind=127.0.0.1:${rpc.address.port}`, '--set', `grpc.secret=${SECRET}`];
 });
 
@@ -47,9 +47,12 @@ async function type(line: readonly string[], input: string | Buffer = ''): Promi
 }
 
 /** Connects until the broker has applied the change and returns this reason code. */
-async function connectUntil(reasonCode: number, fields: object): Promise<number> {
+async function connectUntil(
+  reasonCode: number,
+  fields: { clientId?: string; username?: string | undefined; password?: string | undefined },
+): Promise<number> {
   for (let i = 0; ; i++) {
-    const connack = await broker.open().connect({ clientId: 'c', ...fields });
+    const connack = await broker.open().connect({ clientId: `of-${fields.username}`, ...(fields as object) });
     if (connack.reasonCode === reasonCode || i === 200) return connack.reasonCode;
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -112,7 +115,7 @@ describe('acls', () => {
     expect(exitCode).toBe(1);
     await expect(type(['acls', 'add', '30', 'allow everything'])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     expect(await type(['acls', 'delete', '20-rest'])).toEqual(['rule set 20-rest removed']);
-    expect([exitCode, remarks.at(-1)]).toEqual([0, expect.stringMatching(/^warning: removing the last rule/)]);
+    expect([exitCode, remarks.at(-1)]).toEqual([0, expect.stringMatching(/^warning: no rule is left/)]);
   });
 });
 

@@ -153,15 +153,15 @@ it('one command changes all brokers, and stores no secret', async () => {
   );
   await consumer.endAsync();
   await mayPublish(2, 'blue/2');
-  const narrower = `${rules('red')}mqtt.auth.session_takeover = "same-user"\n${bridge}`;
+  const narrower = `${rules('red')}mqtt.auth.client_ids = { pump = "pump-7" }\n${bridge}`;
   expect(await apply(narrower)).toMatchObject({
     text: expect.stringMatching(/would delete .*1 subscription, 1 queued message.*without a confirmation/s),
   });
   expect(await apply(narrower, '--yes')).toEqual(
-    result(0, /Revision 2 .*Restart nodes 1, \d+ for mqtt.auth.session_takeover/s),
+    result(0, /Revision 2 .*Restart nodes 1, \d+ for mqtt.auth.client_ids/s),
   );
   expect(await mayPublish(2, 'blue/3')).toBe(false);
-  expect((await run('config', 'rollback')).text).toMatch(/drops a protection in mqtt.auth.session_takeover/);
+  expect((await run('config', 'rollback')).text).toMatch(/drops a protection in mqtt.auth.client_ids/);
   expect(await run('config', 'rollback', '--yes')).toEqual(result(0, /Revision 3 is stored/));
   expect(await (await resume(cluster.urlOf(2))).until((payloads) => payloads.length > 0)).toEqual(['blue/2']);
 
@@ -169,7 +169,7 @@ it('one command changes all brokers, and stores no secret', async () => {
   const remote = (...args: string[]) => runCommand([...args, '--url', `http://${http}`, '--token', token]);
   expect(JSON.parse((await remote('config', 'history', '--json')).stdout)).toMatchObject({
     currentRevision: 3,
-    items: [{ rollbackTo: 1 }, { changedSettings: ['mqtt.auth.session_takeover', 'mqtt.acl.rules'] }, { revision: 1 }],
+    items: [{ rollbackTo: 1 }, { changedSettings: ['mqtt.auth.client_ids', 'mqtt.acl.rules'] }, { revision: 1 }],
     brokers: [
       { revision: 3, restartRequired: [] },
       { revision: 3, withheldBridges: {} },
