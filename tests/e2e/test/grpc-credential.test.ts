@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http2';
+import { createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
@@ -88,6 +89,21 @@ it(
     expect(servers[0].lines).toContainEqual(expect.objectContaining({ applied: [], pending: [] }));
     for (const file of await readdir(join(directory, 'backups'), { recursive: true, withFileTypes: true }))
       if (file.isFile()) expect(await readFile(join(file.parentPath, file.name), 'latin1')).not.toContain(secret);
+  },
+  TIMEOUT_MS,
+);
+
+it.each(['users list', 'backups add --to backups'])(
+  '`%s` waits for a server that starts after it',
+  async (command) => {
+    const port = await freePort();
+    const closed = createTcpServer((socket) => socket.resetAndDestroy());
+    await once(closed.listen(port, '127.0.0.1'), 'listening');
+    const result = commandAt(`127.0.0.1:${port}`, ...command.split(' '));
+    await once(closed, 'connection'); // the command asks where the secret is, and gets no response
+    await once(closed.close(), 'close');
+    await start('data', { set: { 'grpc.bind': `127.0.0.1:${port}` } }).ready();
+    expect(await result).toMatchObject({ code: 0 });
   },
   TIMEOUT_MS,
 );

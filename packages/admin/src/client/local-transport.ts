@@ -17,7 +17,7 @@ import {
   StatusNeedsLogin,
   withAccessTo,
   withMetadata,
-  withRunningAddresses,
+  withStartedServer,
 } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -140,7 +140,7 @@ async function runInCommand(
   { operation, input, dryRun }: { readonly operation: Operation; readonly input: unknown; readonly dryRun: boolean },
   { loaded, program, caller }: LocalOptions,
 ): Promise<object> {
-  const config = await withRunningAddresses(loaded);
+  const config = await withStartedServer(loaded);
   const { previewOperation, runOperation } = await import('../operations/run-operation.js');
   const { OperationError } = await import('../operations/operation-error.js');
   const { PeerQueryFanOut } = await import('../peer-queries/peer-query-fan-out.js');

@@ -37,6 +37,7 @@ import type { NodeHosts } from '../node-table/node-hosts.js';
 import type { UnreachableNode } from '../node-table/node-rows.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
 import { withServerAccess } from '../rpc-clients/server-access.js';
+import { withMetadata } from '../rpc-clients/with-metadata-client.js';
 import type { BackupReport } from '../status/backup-monitor.js';
 import type { MetadataStatus, ServingBrokers } from '../status/status-descriptions.js';
 import type { BacklogReport } from './backlog-report.js';
@@ -165,6 +166,26 @@ async function explainUnknownAddress(dataPath: string, server: RunningServer | u
 export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config> {
   const config = await withRunningBind(loaded);
   return withAccessTo(reachable(config.grpc.bind), { ...loaded, config }, { callsMetadata: true });
+}
+
+/**
+ * Like withRunningAddresses(), but gives a server that is starting as much time as any call to the metadata does. Its
+ * generated secret exists only once its gRPC port is open.
+ */
+export async function withStartedServer(loaded: LoadedConfig): Promise<Config> {
+  const { data_path: dataPath, grpc, meta } = loaded.config;
+  const server = await readRunningServer(dataPath);
+  const first = await withRunningAddresses(loaded);
+  const isOpen = server ? server.addresses['grpc'] !== undefined : first.hasGeneratedSecret;
+  if (isOpen || grpc.secret !== undefined || grpc.tls.ca !== undefined || meta.backend === 'etcd') return first;
+  const failure = await withMetadata(first, (client) => client.get('nodes/')).then(
+    () => undefined,
+    (error: unknown) => error,
+  );
+  const config = await withRunningAddresses(loaded);
+  const isAbsent = failure instanceof RuntimeError && failure.code === 'NO_ANSWER';
+  if (isAbsent && config.grpc.secret === first.grpc.secret) throw failure; // the command would wait as long again
+  return config;
 }
 
 /** Returns the configuration with the credentials of the server at a gRPC address. Errors: ACCESS_DENIED. */

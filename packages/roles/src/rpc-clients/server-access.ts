@@ -5,9 +5,14 @@
 import { stat } from 'node:fs/promises';
 import { type Address, type Config, isLoopback, parseAddress, RuntimeError } from '@robustmq/node-runtime';
 import type { ProbedPort } from '@robustmq/node-runtime/rpc-nodes';
+import { systemClock as clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
 import { readGeneratedSecret } from '../data-directory/generated-secret.js';
 import { type RunningServer, readRunningServer } from '../data-directory/server-address-file.js';
 import { reachable } from './bind-to-connect-address.js';
+
+const PUBLISH_MS_MAX = 1_000;
+const POLL_INTERVAL_MS = 20;
 
 interface FoundServer {
   readonly dataPath: string;
@@ -75,7 +80,17 @@ export async function withServerAccess(config: Config, target: Target): Promise<
 async function locate(address: Address): Promise<ProbedPort | undefined> {
   if (!isLoopback(address.host)) return undefined;
   const { locateServer } = await import('@robustmq/node-runtime/rpc-nodes');
-  return locateServer(address);
+  const port = await locateServer(address);
+  const deadline = clock.now() + PUBLISH_MS_MAX;
+  while (port?.dataPath !== undefined && (await isUnpublished(port.dataPath)) && clock.now() < deadline)
+    await pause(clock, POLL_INTERVAL_MS);
+  return port;
+}
+
+/** A server writes its secret just after it has opened its port. */
+async function isUnpublished(dataPath: string): Promise<boolean> {
+  const server = await readRunningServer(dataPath);
+  return server !== undefined && server.addresses['grpc'] === undefined && !(await readGeneratedSecret(dataPath));
 }
 
 async function serverOn(dataPath: string | undefined, address: Address): Promise<FoundServer | undefined> {
