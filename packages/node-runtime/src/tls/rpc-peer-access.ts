@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 import { type Address, formatAddress, isLoopback } from '../config/address.js';
 import type { Config } from '../config/schema.js';
+import { RuntimeError } from '../errors.js';
 import { loadClusterTls } from './rpc-cluster-tls.js';
 import type { RpcTls } from './rpc-tls.js';
 
@@ -55,7 +56,7 @@ class PinnedCredentials extends ChannelCredentials {
         if (remotePort === port && (isIP(host) ? remoteAddress === host : isLoopback(remoteAddress)))
           return { socket, secure: false };
         socket.destroy();
-        throw new Error(`the server listens only at ${formatAddress(this.#address)}`);
+        throw new RuntimeError('NO_ANSWER', `the server listens only at ${formatAddress(this.#address)}`);
       },
       waitForReady: async () => {},
       getCallCredentials: () => CallCredentials.createEmpty(),

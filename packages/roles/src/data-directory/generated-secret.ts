@@ -60,9 +60,9 @@ async function sharedSecret(directory: string): Promise<string> {
     // In a directory such as /tmp, another account could have chosen the secret.
     const { uid } = await lstat(file);
     if (![process.getuid?.() ?? uid, (await lstat(directory)).uid].includes(uid))
-      throw new Error('it belongs to another user');
+      throw new RuntimeError('DATA_PATH_UNUSABLE', 'it belongs to another user');
     const secret = (await readFile(file, 'utf8')).trim();
-    if (!/^[0-9a-f]{64}$/.test(secret)) throw new Error('it is damaged');
+    if (!/^[0-9a-f]{64}$/.test(secret)) throw new RuntimeError('DATA_PATH_UNUSABLE', 'it is damaged');
     return secret;
   } catch (error) {
     throw new RuntimeError(
