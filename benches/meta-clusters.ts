@@ -19,11 +19,14 @@ interface Member {
 
 export class MetaCluster {
   readonly name: string;
+  /** Undefined for etcd, which refuses a login that it has not issued. */
+  readonly secret: string | undefined;
   readonly #members: readonly Member[];
   readonly #processes: ChildProcess[] = [];
 
-  private constructor(name: string, members: readonly Member[]) {
+  private constructor(name: string, members: readonly Member[], secret?: string) {
     this.name = name;
+    this.secret = secret;
     this.#members = members;
   }
 
@@ -32,7 +35,9 @@ export class MetaCluster {
     const directory = mkdtempSync(join(tmpdir(), 'meta-'));
     const ports: number[] = [];
     while (ports.length < 2 * MEMBERS.length) ports.push(await freePort());
-    const cluster = new MetaCluster(name, etcd ? etcdMembers(etcd, directory, ports) : ourMembers(directory, ports));
+    const cluster = etcd
+      ? new MetaCluster(name, etcdMembers(etcd, directory, ports))
+      : new MetaCluster(name, ourMembers(directory, ports), CLUSTER_ACCESS.secret);
     await Promise.all(MEMBERS.map((member) => cluster.restart(member)));
     return cluster;
   }
@@ -66,7 +71,7 @@ export class MetaCluster {
     await waitForPort(process, Number(endpoint.split(':')[1])); // an early client would add its retry delay
     const client = connectMeta({
       endpoints: [endpoint],
-      secret: CLUSTER_ACCESS.secret,
+      secret: this.secret,
       requestTimeoutMs: 60_000,
       attemptTimeoutMs: 1000,
     });

@@ -6,7 +6,7 @@
 import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import { MetaCluster } from './meta-clusters.js';
 import { findPeer } from './peers.js';
-import { CLUSTER_ACCESS, elapsedMs, poll } from './processes.js';
+import { elapsedMs, poll } from './processes.js';
 import { concurrently } from './raw-clients.js';
 import { OURS, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
@@ -63,7 +63,7 @@ async function withClient<T>(
   options: Omit<Parameters<typeof connectMeta>[0], 'endpoints'>,
   work: (client: MetaClient) => Promise<T>,
 ): Promise<T> {
-  const client = connectMeta({ endpoints: await cluster.endpoints(), secret: CLUSTER_ACCESS.secret, ...options });
+  const client = connectMeta({ endpoints: await cluster.endpoints(), secret: cluster.secret, ...options });
   try {
     return await work(client);
   } finally {
