@@ -30,7 +30,8 @@ export async function serve(shape: Shape): Promise<Composition> {
       await grantAccess(servers);
       const { cert, key, ca } = await newCertificate();
       const tls = { 'mqtt.listeners.tls.cert': cert, 'mqtt.listeners.tls.key': key };
-      const settings = { ...TOPIC_SETTINGS, ...tls, 'mqtt.auth.password_file': await writePasswordFile() };
+      const auth = { 'mqtt.auth.password_file': await writePasswordFile(), 'mqtt.auth.anonymous': 'loopback' };
+      const settings = { ...TOPIC_SETTINGS, ...tls, ...auth };
       await servers.restart('SIGTERM', { settings, caFile: ca });
     },
     stop: () => servers.stop(),

@@ -40,7 +40,7 @@ export async function embed(where: 'in a directory' | 'in memory'): Promise<Comp
       program = await start({
         listeners: [...listeners, { kind: 'tls', port: tls, tls: { certificates: [{ cert, key }] } }],
         logins: LOGINS,
-        auth: { acl: { rules: RULES }, passwordFile: await writePasswordFile() },
+        auth: { acl: { rules: RULES }, passwordFile: await writePasswordFile(), anonymous: 'loopback' },
         rewrite: [REWRITE],
         autoSubscribe: [AUTO_SUBSCRIBE],
         engine: { streams: ['readings keep=1d readings/#'] },

@@ -9,6 +9,7 @@ import { cleanups, connect } from './clients.js';
 export interface Target {
   readonly url: string;
   readonly grpc: string;
+  readonly secret: string;
 }
 
 type Load = () => Promise<unknown>;
@@ -99,8 +100,8 @@ async function metersWithoutPubrel(target: Target): Promise<Load> {
   return () => Promise.all(meters.map(publish));
 }
 
-async function etcdWriter({ grpc }: Target): Promise<Load> {
-  const meta = connectEtcd({ endpoints: [grpc] });
+async function etcdWriter({ grpc, secret }: Target): Promise<Load> {
+  const meta = connectEtcd({ endpoints: [grpc], user: { name: 'any', password: secret } });
   cleanups.push(() => meta.close());
   await meta.put(`${CARELESS}/first`, 'value');
   let isRefused = false;

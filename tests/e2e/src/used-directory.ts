@@ -11,8 +11,10 @@ const TOPICS = 4;
 const MESSAGES = 900;
 const STATES = 40;
 const LARGEST_BYTES = 12_000;
+/** The clients have no login, so that they can read the messages even if the user is lost. */
+export const ANONYMOUS = { 'mqtt.auth.anonymous': 'loopback' };
 /** The minimum segment size, so that several segments are closed. */
-const SET = { 'journal.segment_size': '1MiB' };
+const SET = { ...ANONYMOUS, 'journal.segment_size': '1MiB' };
 const PASSWORD = 'correct horse';
 
 /** Returns a payload that contains its name, and whose remaining content is derived from it. */

@@ -9,7 +9,7 @@ import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { CARELESS, CARELESS_CLIENTS } from '../src/careless-clients.js';
 import { cleanUp, cleanups, connect, DASHBOARD, resume } from '../src/clients.js';
 import { eventually } from '../src/eventually.js';
-import { runCommand, ServerProcess } from '../src/server-process.js';
+import { generatedSecretOf, runCommand, ServerProcess } from '../src/server-process.js';
 
 afterEach(cleanUp);
 
@@ -31,7 +31,7 @@ async function start(dataPath: string) {
   cleanups.push(() => server.end('SIGKILL'));
   const { mqtt, grpc = '' } = await server.ready();
   const survives = <T>(work: Promise<T>) => Promise.race([work, died]);
-  return { server, peak, url: `mqtt://${mqtt}`, grpc, survives };
+  return { server, peak, url: `mqtt://${mqtt}`, grpc, secret: generatedSecretOf(dataPath), survives };
 }
 
 it('stays within its memory, serves a healthy client, restarts, and lets the operator delete what they left', async () => {
@@ -78,7 +78,7 @@ it('stays within its memory, serves a healthy client, restarts, and lets the ope
     ['retained', 'delete', `${CARELESS}/#`],
   ])
     expect(await runCommand([...command, '--yes', '--data-path', dataPath])).toMatchObject({ code: 0 });
-  const meta = connectEtcd({ endpoints: [second.grpc] });
+  const meta = connectEtcd({ endpoints: [second.grpc], user: { name: 'any', password: second.secret } });
   cleanups.push(() => meta.close());
   await meta.delete({ prefix: `${CARELESS}/` });
   const isServed = async () => {

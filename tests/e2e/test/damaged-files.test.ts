@@ -8,7 +8,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { cleanUp } from '../src/clients.js';
 import { DAMAGES, type Damage, damageOneFile } from '../src/damaged-file.js';
 import { runCommand, ServerProcess } from '../src/server-process.js';
-import { type FoundData, lookAt, UsedDirectory } from '../src/used-directory.js';
+import { ANONYMOUS, type FoundData, lookAt, UsedDirectory } from '../src/used-directory.js';
 
 /** Attempts per kind of damage. */
 const TRIES = Number(process.env['DAMAGED_FILES_TRIES'] ?? 2);
@@ -56,7 +56,7 @@ async function tryOnce(damage: Damage, seed: string): Promise<string[]> {
     return { dataPath, place: damageOneFile(dataPath, damage, createPrng(`${damage}: ${seed}`)) };
   };
   const { dataPath, place } = await damagedCopy('tried');
-  let server = new ServerProcess({ dataPath });
+  let server = new ServerProcess({ dataPath, set: ANONYMOUS });
   try {
     const refusal = await server.ready().then(
       () => undefined,
@@ -67,7 +67,7 @@ async function tryOnce(damage: Damage, seed: string): Promise<string[]> {
       if (!refusal.includes(`robust-server repair --data-path ${dataPath}`)) return [`${place}: ${refusal}`];
       report = await repair(dataPath, '--yes');
       if (!report.isRepaired) return [`${place}: it was not repaired: ${JSON.stringify(report)}`];
-      server = new ServerProcess({ dataPath });
+      server = new ServerProcess({ dataPath, set: ANONYMOUS });
     }
     const found = await lookAt(server);
     let faults = faultsOf(found, report ?? { lostMessages: [], lostKeys: [] });
@@ -98,9 +98,9 @@ it.each(DAMAGES)(
 it('a node without its WAL does not start until it is repaired, and then lacks only what was reported', async () => {
   const dataPath = await used.copy('missing');
   await rm(join(dataPath, 'journal/wal'), { recursive: true });
-  await expect(new ServerProcess({ dataPath }).ready()).rejects.toThrow('robust-server repair');
+  await expect(new ServerProcess({ dataPath, set: ANONYMOUS }).ready()).rejects.toThrow('robust-server repair');
   const report = await repair(dataPath, '--yes');
-  const server = new ServerProcess({ dataPath });
+  const server = new ServerProcess({ dataPath, set: ANONYMOUS });
   try {
     expect(faultsOf(await lookAt(server), report)).toEqual([]);
   } finally {
