@@ -220,7 +220,7 @@ it.each(NODES)(
     await mkdir(join(dirname(config), 'node_modules'));
     await symlink('../store/pool', join(dirname(config), 'node_modules/pool'));
     const server = start(config, { env: { ROBUSTMQ_NODE: node } });
-    const client = await connect(`mqtt://${(await server.ready()).mqtt}`, ONCE);
+    const client = await connect(`mqtt://${(await server.ready()).mqtt}`, { ...ONCE, username: 'ann' });
     const expected = {
       './plugins/first.mjs': ['in a pool', 'ECONNREFUSED', 'ECONNRESET', 'a string', 'without a context'],
       './plugins/second.mjs': ['wildcard', 'ECONNREFUSED', 'null'],
