@@ -172,7 +172,8 @@ it('broker-only loads every kind of module, survives their errors, and installs 
   const again = await first.waitFor(({ msg }) => msg === 'this node serves clients again');
   expect(await echo(again['mqtt'])).toEqual(['install 2']);
 
-  await writeFile(config, listing()['server.toml']);
+  // authorizeForward counts as an authorizer, whose removal must be stated.
+  await writeFile(config, `${listing()['server.toml']}mqtt.acl.rules = []\n`);
   first.signal('SIGHUP');
   expect((await first.waitFor((line) => 'waiting' in line && 'applied' in line))['waiting']).toEqual(['mqtt.plugins']);
 }, 180_000);
