@@ -51,12 +51,15 @@ const wireHostOf = ({ from, to }: Link): string => `127.0.${from}.${to}`;
 export function environmentOf(node: number): Readonly<Record<string, string>> {
   const program = `import { syncBuiltinESMExports } from 'node:module';
     import net from 'node:net';
-    const { connect } = net;
+    import tls from 'node:tls';
     const hostOf = ({ host }) => {
       if (host === '${outsideHostOf(node)}') return '127.0.0.1';
       return host?.replace(/^127\\.0\\.0\\.1(?=\\d$)/, '127.0.${node}.');
     };
-    net.connect = (to, ...rest) => connect(typeof to === 'object' ? { ...to, host: hostOf(to) } : to, ...rest);
+    for (const module of [net, tls]) {
+      const { connect } = module;
+      module.connect = (to, ...rest) => connect(to.host ? { ...to, host: hostOf(to) } : to, ...rest);
+    }
     syncBuiltinESMExports();`;
   return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(program)}` };
 }

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
-import { CLUSTER_ACCESS, freePort, PRECOMPILED, repositoryRoot, ServerProcess } from '../src/server-process.js';
+import { CLUSTER_ACCESS, freePort, PRECOMPILED, repositoryRoot, SECRET, ServerProcess } from '../src/server-process.js';
 
 const MESSAGES = 2_000;
 
@@ -70,7 +70,9 @@ async function type(line: string, node: number, peers: readonly number[]) {
   expect(GUIDE).toMatch(new RegExp(`^ *${line.replace(/[.+]/g, '\\$&')}( +#.*)?$`, 'm'));
   const file = join(directory, `${node}.toml`);
   const { node_id, ...texts } = settingsOf(node, peers);
-  const settings = Object.entries({ ...texts, data_path: pathOf(node) }).map(([key, value]) => `${key} = "${value}"`);
+  const settings = Object.entries({ ...texts, data_path: pathOf(node), 'grpc.secret': SECRET }).map(
+    ([key, value]) => `${key} = "${value}"`,
+  );
   await writeFile(file, [`node_id = ${node_id}`, ...settings, ''].join('\n'));
   const typed = line
     .replace('metadata.snapshot', join(directory, 'metadata.snapshot'))
