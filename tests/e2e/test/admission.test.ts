@@ -118,7 +118,7 @@ async function startSplit(name: string, form: 'join' | 'ids') {
   const meta = connectMeta({
     endpoints: [address],
     secret: env.ROBUSTMQ_GRPC__SECRET,
-    ...(form === 'join' && { tls: 'from-secret' }),
+    tls: 'from-secret',
   });
   cleanups.push(() => meta.close());
   return {

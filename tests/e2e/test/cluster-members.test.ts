@@ -54,9 +54,9 @@ describe('a standby broker', () => {
       code: 200,
       body: { activity: expect.stringMatching(/^standing by: node 2/) },
     });
-    const status = await runCommand(['status', '--set', `http.bind=${http}`, '--set', `meta.peers.1=${grpc}`], {
-      app: 'broker-only',
-    });
+    const settings = Object.entries({ 'http.bind': http, 'meta.peers.1': grpc, ...PLAINTEXT });
+    const flags = settings.flatMap((pair) => ['--set', pair.join('=')]);
+    const status = await runCommand(['status', ...flags], { app: 'broker-only' });
     expect(status).toMatchObject({ code: 0, stdout: expect.stringContaining('standing by: node 2') });
   }, 90_000);
 });
