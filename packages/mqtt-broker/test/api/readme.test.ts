@@ -29,7 +29,7 @@ describe('README.md', () => {
   });
 
   it('shows rules that let no client read another client’s topics', async () => {
-    await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth });
+    await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth: { ...auth, anonymous: 'loopback' } });
     const filters = ['devices/7/#', 'devices/+/#', '#'];
     const heardBy = async (who: ConnectFields) => {
       const client = await broker.connect(who);

@@ -2,7 +2,6 @@
 import { type BrokerOptions, hashPassword } from '@robustmq/mqtt-broker';
 
 export const auth = {
-  anonymous: 'loopback',
   users: { ann: await hashPassword('secret') },
   acl: { rules: ['allow all devices/${clientid}/#', 'allow subscribe user=ann #'] },
 } satisfies BrokerOptions['auth'];
