@@ -26,7 +26,12 @@ const authenticate = ({ username, password }: { username?: string | undefined; p
 });
 
 const start = (quotas: Quotas, options: TestBrokerOptions = {}) =>
-  TestBroker.start({ quotas, hooks: { authenticators: [{ authenticate } as never] }, ...options });
+  TestBroker.start({
+    quotas,
+    auth: { sessionTakeover: 'any' },
+    hooks: { authenticators: [{ authenticate } as never] },
+    ...options,
+  });
 
 const persistent = (clientId: string, username?: string) => ({
   clientId,
