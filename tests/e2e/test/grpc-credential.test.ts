@@ -96,6 +96,9 @@ it(
 it.each(['users list', 'backups add --to backups'])(
   '`%s` waits for a server that starts after it',
   async (command) => {
+    const earlier = start('data');
+    await earlier.ready(); // a backup needs the shards, which the first start creates after it has opened the port
+    await earlier.end();
     const port = await freePort();
     const closed = createTcpServer((socket) => socket.resetAndDestroy());
     await once(closed.listen(port, '127.0.0.1'), 'listening');
