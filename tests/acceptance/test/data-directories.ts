@@ -205,7 +205,7 @@ async function findFleet(deployment: Deployment, clients: readonly ClientProgram
     const deadLetters = await client.listen(broker, { filters: ['$replay/earliest/$refused/#'], login: ANN });
     const [deadLetter] = await deadLetters.inbox.count(1);
     expect(deadLetter).toMatchObject({ topic: '$refused/$share/workers/jobs/1', payload: 'rejected' });
-    await deployment.command(['queues', 'add', 'workers', '--filter', 'jobs/#']);
+    await deployment.command(['queues', 'add', 'workers', '--filter', 'jobs/#', '--any-consumer']);
     expect(await deployment.command(['queues', 'dead-letters', 'workers'])).toMatch(/jobs\/1 +1 .*0x80/);
     // The server was killed, so the job may also still be queued.
     const worker = await client.listen(broker, { ...WORKER, login: ANN });
