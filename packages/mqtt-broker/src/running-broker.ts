@@ -7,7 +7,7 @@ import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
-import type { Access } from './access/auth-setup.js';
+import type { Access } from './access/access.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
@@ -356,7 +356,7 @@ export class RunningBroker implements Broker {
 
   /** The state of the TLS files, the password files and the JWT key file, which the broker reloads. */
   get files(): readonly FileStatus[] {
-    return [...this.#listeners.all.flatMap(({ files }) => files ?? []), ...(this.#access.files ?? [])];
+    return [...this.#listeners.all.flatMap(({ files }) => files ?? []), ...this.#access.files];
   }
 
   /** Whether a login exists, other than in `hooks`. By default, anonymous clients are then refused. */
@@ -366,9 +366,7 @@ export class RunningBroker implements Broker {
 
   /** The cause and remedy for each failing or overloaded service: the JWKS URL, the HTTP services, and the metadata. */
   get accessProblems(): readonly string[] {
-    return this.#access
-      .problems()
-      .concat(this.#bans.problem ?? [], this.#connections.deps.permissions?.provisional.problem ?? []);
+    return this.#access.problems().concat(this.#bans.problem ?? []);
   }
 
   get streams(): StreamControl {

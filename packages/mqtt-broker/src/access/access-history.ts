@@ -44,6 +44,10 @@ export class AccessHistory {
     return history;
   }
 
+  has(kind: HistoryKind): boolean {
+    return this.#known.has(kind);
+  }
+
   /** Applies at once. The write is retried until the broker closes. */
   add(kind: HistoryKind): void {
     if (this.#learn(kind)) void this.#write(kind);

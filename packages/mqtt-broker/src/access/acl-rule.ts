@@ -258,6 +258,18 @@ export function filtersFor(rule: AclRule, names: PlainNames): string[] {
 
 export const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
 
+/** Returns the rule's filter with `+` for each level that has a claim, or the user name if that is unknown. */
+export function filterForAnyLogin(
+  { topicFilter }: AclRule,
+  names: PlainNames,
+  isNameKnown: boolean,
+): string | undefined {
+  const isUnknown = (part: Part): boolean =>
+    claimOf(part) !== undefined || (part.placeholder === 'username' && !isNameKnown);
+  const levels = levelsOf(topicFilter).map((level) => (level.some(isUnknown) ? '+' : fill(level, names)));
+  return levels.includes(undefined) ? undefined : levels.join('/');
+}
+
 /** Returns the names of the claims that a rule uses. */
 export const claimsIn = ({ topicFilter }: AclRule): string[] =>
   partsOf(topicFilter).flatMap((part) => claimOf(part) ?? []);

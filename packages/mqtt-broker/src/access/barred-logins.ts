@@ -3,21 +3,38 @@
 
 import type { Acl } from './acl.js';
 import { quoteName } from './acl-rule.js';
+import { admitsAnonymous } from './authenticator.js';
 import type { ClientIdentity } from './authorizer.js';
+import { hashOn, type Logins, loginsOn } from './logins.js';
 import type { UserSource } from './password-authenticator.js';
 import type { UserRole } from './user-record.js';
 
 /** Such a role promises limited access, so its user must not get what a server without rules allows to all. */
 export const isReadOnly = (role: UserRole | undefined): boolean => role === 'view' || role === 'read';
 
-/** `keyId` is set for a login with a token. `sources` are those of all listeners, because they share the rules. */
+interface CurrentAccess {
+  readonly acl: Acl;
+  /** Those of all listeners, because they share the rules. */
+  readonly sources: readonly UserSource[];
+  readonly logins: Logins;
+  readonly hasLogins: boolean;
+}
+
+/** `keyId` is set for a login with a token. */
 export function whyBarred(
   client: ClientIdentity,
   keyId: string | undefined,
-  { acl, sources }: { readonly acl: Acl; readonly sources: readonly UserSource[] },
+  { acl, sources, logins, hasLogins }: CurrentAccess,
 ): string | undefined {
-  const { username } = client;
-  if (username === undefined) return undefined;
+  const { username, claimedName, peer, loginMethod } = client;
+  if (username === undefined) {
+    if (loginMethod !== 'anonymous') return undefined;
+    if (!admitsAnonymous(loginsOn(logins, peer.listener).anonymous, peer, { hasLogins }))
+      return 'it is anonymous, and anonymous access has ended with the first login';
+    return claimedName && hashOn(logins, peer.listener, claimedName)
+      ? 'its user was added after its anonymous login: the client must connect again'
+      : undefined;
+  }
   for (const source of sources) {
     // Rules, queues and sessions know a user only by its name, and an issuer may let its users choose theirs.
     if (keyId !== undefined && source.hashOf(username) !== undefined)

@@ -17,7 +17,7 @@ export interface AuthenticatedIdentity {
   readonly expiresAtMs?: number | undefined;
   /** @internal See Authentication. */
   readonly keyId?: string | undefined;
-  readonly untilFirstLogin?: boolean | undefined;
+  readonly loginMethod?: ClientIdentity['loginMethod'];
   /** @internal See ClientIdentity. */
   readonly loginPermissions?: string | undefined;
 }

@@ -1,31 +1,28 @@
 // What the access rules allow, and what a change of them would do. Nothing here changes the broker.
 
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
-import type { AclDefault } from '../access/acl.js';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import type { Access } from '../access/access.js';
 import { claimsIn } from '../access/acl-rule.js';
 import { defeatedDenials, storedRuleWarnings } from '../access/acl-rule-warnings.js';
-import type { LoginClaims, PreviousRules } from '../access/auth-options.js';
-import type { Access } from '../access/auth-setup.js';
-import { type ClientIdentity, OFFLINE_CLIENT } from '../access/authorizer.js';
+import { type AuthOptions, claimNames } from '../access/auth-options.js';
+import type { ClientIdentity } from '../access/authorizer.js';
 import { identityOf } from '../access/policy-permissions.js';
-import type { Awaited } from '../access/provisional-denials.js';
 import { checkClient } from '../api/in-process/broker-arguments.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from '../connection/authorization-dry-run.js';
-import type { PermissionChanges } from '../operations/admin/acl-change-preview.js';
+import type { PermissionChanges, PermissionComparison } from '../operations/admin/acl-change-preview.js';
 import type { EngineQueries } from '../operations/admin/engine-queries.js';
 import type { PreviewedDeletion } from '../operations/backlog/deletion-preview.js';
 import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.js';
 import { check, checkStrings } from '../protocol/errors.js';
-import type { QueueOptions } from '../sessions/routing/share-group-policy.js';
 import type { ClientConnections } from './client-connections.js';
 
 /** Without `name`, `rules` replace the configured rules. */
 interface RuleChange {
   readonly name?: string | undefined;
   readonly rules: readonly string[];
-  readonly default?: AclDefault | undefined;
-  readonly previous?: PreviousRules | undefined;
-  readonly claims?: LoginClaims | undefined;
+  /** The other options that take effect with configured rules. Default: unchanged. */
+  readonly auth?: AuthOptions | undefined;
 }
 
 interface AccessQueriesDeps {
@@ -76,45 +73,50 @@ export class AccessQueries {
     return await this.previewPermissions({ name, rules }, limit);
   }
 
-  async previewPermissions(change: RuleChange, limit: number): Promise<PermissionChanges> {
-    const compared = this.#compare(change);
-    return compared ? await this.#admin.comparePermissions({ ...compared, limit }) : { lost: [], gained: [], more: 0 };
+  previewPermissions(change: RuleChange, limit: number): Promise<PermissionChanges> {
+    return this.#compare(change, async (compared) =>
+      compared ? await this.#admin.comparePermissions({ ...compared, limit }) : { lost: [], gained: [], more: 0 },
+    );
   }
 
   /** Counts the messages that a rule change would delete. */
-  async previewRules(
+  previewRules(
     name: string | undefined,
     rules: readonly string[],
-    others?: Omit<RuleChange, 'name' | 'rules'>,
+    { auth }: Pick<RuleChange, 'auth'> = {},
   ): Promise<PreviewedDeletion | undefined> {
-    const compared = this.#compare({ ...others, name, rules });
-    return compared && (await this.#admin.deletionPreview.ofRules(compared));
+    return this.#compare(
+      { name, rules, auth },
+      async (compared) => compared && this.#admin.deletionPreview.ofRules(compared),
+    );
   }
 
-  /** Returns the ids of the connected clients that a change would deny provisionally, by what they await. */
-  async previewDisconnects(
-    change: RuleChange,
-    queues: Readonly<Record<string, QueueOptions>>,
-  ): Promise<Record<Awaited, Set<string>>> {
-    const found = { restart: new Set<string>(), login: new Set<string>() };
-    const compared = this.#compare(change);
-    if (compared === undefined) return found;
-    const { acl, provisional } = compared.after;
-    acl.consumers = new Map(acl.consumers);
-    for (const [name, { consumers }] of Object.entries(queues)) if (consumers) acl.consumers.set(name, consumers);
-    const onProvisional = ({ clientId, peer }: ClientIdentity, awaited: Awaited | undefined): void => {
-      if (awaited !== undefined && peer !== OFFLINE_CLIENT.peer) found[awaited].add(clientId);
-    };
-    await this.#admin.comparePermissions({ ...compared, changed: [], limit: 0, onProvisional });
-    for (const reader of this.#connections.readers)
-      for (const filter of reader.topicFilters) onProvisional(reader, provisional.ofSubscription(reader, filter));
+  /**
+   * Returns the ids of the connected clients that must log in again under these options, and the number of persistent
+   * sessions whose clients may get another name. Errors: INVALID_OPTION; MetaError.
+   */
+  async previewLogins(auth: AuthOptions): Promise<{ disconnected: string[]; renamedSessions: number }> {
+    using next = await this.#access.propose(auth);
+    const { change } = next;
+    const found = { disconnected: [] as string[], renamedSessions: 0 };
+    const count = (client: ClientIdentity) => change.isStale(client) && found.disconnected.push(client.clientId);
+    for (const reader of this.#connections.readers) if (reader.clientId !== '') count(reader);
+    await this.#connections.visit((connection) => connection.isAuthenticated && count(connection));
+    await forEachTimeSliced(this.#connections.deps.clock, this.#admin.sessions(), (session) => {
+      if (session.lifetime === 'durable' && change.isRenamed(identityOf(session))) found.renamedSessions++;
+    });
     return found;
   }
 
-  #compare({ name, rules, default: byDefault, previous, claims }: RuleChange) {
+  async #compare<Result>(
+    { name, rules, auth }: RuleChange,
+    use: (compared: Omit<PermissionComparison, 'limit'> | undefined) => Promise<Result>,
+  ): Promise<Result> {
     const { permissions: before } = this.#connections.deps;
-    const { acl, changed } = this.#access.rulesWith(name, rules, byDefault, previous);
-    return before && { before, after: before.under(acl, changed, claims && this.#access.newClaims?.(claims)), changed };
+    using next = auth && (await this.#access.propose({ ...auth, acl: { ...auth.acl, rules } }));
+    const { acl, changed } = next ?? this.#access.rulesWith(name, rules);
+    const logins = next && { isStale: next.change.isStale, stamps: next.stamps };
+    return await use(before && { before, after: before.under(acl, logins), changed });
   }
 
   /** Returns the warnings that would involve the named set with these rules. Errors: INVALID_OPTION. */
@@ -124,7 +126,7 @@ export class AccessQueries {
   ): Promise<{ warnings: string[]; defeated: string[]; unknownClaims: string[] }> {
     const table = this.#access.rulesWith(name, rules).acl.rules;
     const used = table.rulesOf(name).flatMap(claimsIn);
-    const unknownClaims = used.filter((claim) => !this.#access.claims?.includes(claim));
+    const unknownClaims = used.filter((claim) => !claimNames(this.#access.logins.options).includes(claim));
     const { clock } = this.#connections.deps;
     const defeated = await defeatedDenials(table, name, clock);
     return { warnings: await storedRuleWarnings(table, name, clock), defeated, unknownClaims };

@@ -4,6 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClientIdentity } from '../access/authorizer.js';
+import { type IsStale, LOGINS_CHANGED } from '../access/login-change.js';
 import type { ResolvedBrokerOptions } from '../api/options/options.js';
 import type { ClientReader } from '../connection/client-reader.js';
 import { Connection } from '../connection/connection.js';
@@ -170,6 +171,16 @@ export class ClientConnections {
 
   visit(visit: (connection: Connection) => void): Promise<void> {
     return forEachTimeSliced(this.deps.clock, this.all, visit);
+  }
+
+  /** Disconnects the clients that must log in again. A login in progress is checked when it ends. */
+  async disconnectStale(isStale: IsStale): Promise<void> {
+    for (const reader of this.readers) reader.closeIfStale(isStale);
+    await this.visit((connection) => {
+      if (!connection.isAuthenticated || !isStale(connection)) return;
+      if (connection.phase === 'attached') connection.evict(ReasonCode.serverBusy, 'operator', LOGINS_CHANGED);
+      else connection.closeWithoutConnack(LOGINS_CHANGED);
+    });
   }
 
   /** Without time left, nothing yields: a broker that has been replaced must not answer any client. */

@@ -1,12 +1,12 @@
-// Changes the rules, limits, quotas and queues of a running broker, and reports the use of its quotas.
+// Changes the logins, rules, limits, quotas and queues of a running broker, and reports the use of its quotas.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { AclDefault } from '../access/acl.js';
-import type { LoginClaims, PreviousRules } from '../access/auth-options.js';
-import type { Access } from '../access/auth-setup.js';
+import type { Access } from '../access/access.js';
+import { type AuthOptions, claimNames } from '../access/auth-options.js';
 import { clientKind } from '../access/client-kinds.js';
+import type { IsStale } from '../access/login-change.js';
 import type { LimitOptions } from '../api/options/options.js';
-import { connectionLimits, type ResolvedBrokerOptions, resolveLimits } from '../api/options/options.js';
+import { connectionLimits, type ResolvedBrokerOptions, resolveAuth, resolveLimits } from '../api/options/options.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { QuotaOptions } from '../limits/quota-options.js';
 import { type Quota, resolveQuotas } from '../limits/quota-options.js';
@@ -36,12 +36,10 @@ export interface QuotaReconfiguration {
 }
 
 export interface ServerReconfiguration extends Reconfiguration {
-  /** Replaces `auth.acl.default`. Default: unchanged. */
-  readonly aclDefault?: AclDefault;
-  /** Replaces `auth.acl.previous`. Default: none. */
-  readonly previousRules?: PreviousRules | undefined;
-  /** The claims of the running logins, which may only grow. Default: unchanged. */
-  readonly claims?: LoginClaims;
+  /** Replaces `auth`, except for its rules. Default: unchanged. */
+  readonly auth?: AuthOptions;
+  /** Is called in the same step in which `auth` takes effect. */
+  readonly onAuthApplied?: () => void;
 }
 
 interface RuntimeSettingsDeps {
@@ -71,15 +69,12 @@ export class RuntimeSettings {
 
   async reconfigure(changes: ServerReconfiguration | QuotaReconfiguration): Promise<void> {
     const { quotas: given } = check.object('changes', changes);
-    check.known(
-      'reconfigure()',
-      changes,
-      ['rules', 'aclDefault', 'previousRules', 'claims', 'limits', 'quotas', 'queues'],
-      { shareGroups: USE_QUEUES },
-    );
-    const quotas = given === undefined ? undefined : this.#resolveQuotas(given);
+    check.known('reconfigure()', changes, ['rules', 'auth', 'onAuthApplied', 'limits', 'quotas', 'queues'], {
+      shareGroups: USE_QUEUES,
+    });
+    const { rules, auth, onAuthApplied, limits = {}, queues } = changes as ServerReconfiguration; // checked below
+    const quotas = given === undefined ? undefined : this.#resolveQuotas(given, auth);
     if (quotas !== undefined && Object.keys(changes).length === 1) return await this.#applyQuotas(quotas);
-    const { rules, aclDefault, previousRules, claims, limits = {}, queues } = changes as ServerReconfiguration; // checked below
     checkStrings('rules', rules);
     check.object('limits', limits);
     checkOption.known('limits', limits, Object.keys(CONNECTION_OPTIONS));
@@ -89,9 +84,13 @@ export class RuntimeSettings {
     const applyQueues =
       queues === undefined
         ? undefined
-        : this.#shareGroups.prepare(queues, this.#access.rulesWith(undefined, rules, aclDefault).acl);
-    if (claims !== undefined) this.#addClaims(claims);
-    await this.#access.reload(rules, aclDefault, previousRules);
+        : this.#shareGroups.prepare(queues, this.#access.rulesWith(undefined, rules, auth?.acl).acl);
+    if (auth === undefined) await this.#access.setRules(rules);
+    else {
+      using next = await this.#access.propose(resolveAuth({ ...auth, acl: { ...auth.acl, rules } }));
+      const disconnect = (isStale: IsStale) => this.#connections.disconnectStale(isStale);
+      await this.#access.apply(next, { disconnect, onApplied: onAuthApplied });
+    }
     this.#connections.limitConnects(resolved);
     const { packetBytesMax, sessionExpirySecondsMax, rates } = this.#connections.deps.limits;
     this.#connections.deps = {
@@ -105,18 +104,8 @@ export class RuntimeSettings {
     for (const listener of this.#listeners.all) await listener.renew?.();
   }
 
-  #addClaims(claims: LoginClaims): void {
-    const added = this.#access.newClaims?.(claims) ?? [];
-    if (added.length === 0) return;
-    this.#access.setClaims?.(claims);
-    this.#connections.deps.permissions?.provisional.onClaimsAdded(added, [
-      ...this.#connections.all,
-      ...this.#connections.readers,
-    ]);
-  }
-
-  #resolveQuotas(given: QuotaReconfiguration['quotas']): readonly Quota[] {
-    return resolveQuotas(given, this.#access.claims ?? []);
+  #resolveQuotas(given: QuotaReconfiguration['quotas'], auth = this.#access.logins.options): readonly Quota[] {
+    return resolveQuotas(given, claimNames(auth));
   }
 
   async #applyQuotas(quotas: readonly Quota[]): Promise<void> {
@@ -136,10 +125,10 @@ export class RuntimeSettings {
   }
 
   /** Counts, for each changed quota, the accounts that use more than it would allow. Errors: INVALID_OPTION. */
-  previewQuotas(quotas: QuotaReconfiguration['quotas']): Promise<ReadonlyMap<string, number>> {
+  previewQuotas(quotas: QuotaReconfiguration['quotas'], auth?: AuthOptions): Promise<ReadonlyMap<string, number>> {
     const clients = [...this.#connections.all].filter(
       ({ phase, clientId }) => phase === 'attached' && clientKind(clientId).hasQuota,
     );
-    return this.#quotas.preview(this.#resolveQuotas(quotas), clients);
+    return this.#quotas.preview(this.#resolveQuotas(quotas, auth), clients);
   }
 }

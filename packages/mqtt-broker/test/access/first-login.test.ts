@@ -80,6 +80,6 @@ it('deleting the last rule set opens nothing, also after a crash, until the defa
   expect(await subscribe()).toEqual([ReasonCode.notAuthorized]);
   await test.kill();
   expect(await subscribe()).toEqual([ReasonCode.notAuthorized]);
-  await test.running.reconfigure({ rules: [], limits: {}, aclDefault: 'allow' });
+  await test.running.reconfigure({ rules: [], limits: {}, auth: { acl: { default: 'allow' } } });
   expect(await subscribe()).toEqual([0]);
 });

@@ -6,7 +6,6 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
 import { AccessStore } from '../../src/access/access-store.js';
 import type { ClientIdentity, Verdict } from '../../src/access/authorizer.js';
 import { SWEEP_MS } from '../../src/access/authorizer-queue.js';
@@ -32,18 +31,9 @@ class ImpatientClock extends ManualClock {
 
 function open(served: Served, options: Partial<HttpAuthorizerOptions> = {}) {
   const clock = new ImpatientClock();
-  let read: () => number | readonly MetricSample[] = () => [];
-  const metrics = {
-    ...nullMetrics,
-    counter: (_description: object, reader: typeof read) => {
-      read = reader;
-    },
-  };
-  const authorizer = new HttpAuthorizer({ url: served.url, ...options }, { clock, metrics });
-  const count = (outcome: string) => {
-    const samples = read();
-    return typeof samples === 'number' ? samples : samples.find(({ labels }) => labels['outcome'] === outcome)?.value;
-  };
+  const outcomes = { allow: 0, deny: 0, failed: 0, busy: 0 };
+  const authorizer = new HttpAuthorizer({ url: served.url, ...options }, { clock, outcomes });
+  const count = (outcome: keyof typeof outcomes) => outcomes[outcome];
   return { authorizer, clock, count };
 }
 

@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { MetricDescription, MetricsRegistry } from '@robustmq/stdx/metrics';
 import { BanEnforcer } from '../../access/ban-enforcer.js';
-import { HttpAuthorizer } from '../../access/http-authorizer.js';
+import { registerHttpAuthorizerMetrics } from '../../access/metrics.js';
 import { newConnectionCounters } from '../../connection/connection-deps.js';
 import { ReadScheduler } from '../../connection/read-scheduler.js';
 import { resolveFlapping } from '../../limits/flap-detector.js';
@@ -31,7 +31,7 @@ describe('The metrics of the broker', () => {
     const meta = createMemoryMeta();
     const deps = { meta, tenant: 'default', clock, logger: nullLogger, metrics: registry };
     const bans = await BanEnforcer.open(resolveFlapping({}), deps);
-    new HttpAuthorizer({ url: 'http://127.0.0.1/' }, { clock, metrics: registry });
+    registerHttpAuthorizerMetrics(registry, {});
     registerBrokerMetrics(registry, {
       counters: newConnectionCounters(),
       flushScheduler: new FlushScheduler(clock),

@@ -4,15 +4,15 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { nullMetrics } from '@robustmq/stdx/metrics';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { AclRule } from '../../access/acl-rule.js';
 import { RuleTable } from '../../access/acl-rule-table.js';
 import { RuleWarningCache } from '../../access/acl-rule-warnings.js';
 import type { AuthOptions } from '../../access/auth-options.js';
-import { configuredRuleParser, listenerPolicy, orderOf, warnOfUncheckedUsers } from '../../access/auth-setup.js';
 import { HttpAuthenticator } from '../../access/http-authenticator.js';
 import { HttpAuthorizer } from '../../access/http-authorizer.js';
+import { listenerPolicy, orderOf, warnOfUncheckedUsers } from '../../access/login-order.js';
+import { configuredRuleParser } from '../../access/logins.js';
 import { configuredUsers } from '../../access/password-authenticator.js';
 import { readPasswordFile } from '../../access/password-file.js';
 import { checkQuic } from '../../network/transport/quic-listener.js';
@@ -112,7 +112,7 @@ async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): 
 }
 
 /**
- * Validates the options without starting a broker. Reports each error that openAccess() would throw, and
+ * Validates the options without starting a broker. Reports each error that Access.open() would throw, and
  * logs the warnings. Reads files, but does not contact HTTP services.
  */
 async function checkAuth(
@@ -134,7 +134,7 @@ async function checkAuth(
     () => passwordFile !== undefined && readPasswordFile(passwordFile),
     async () => jwt && (await import('../../access/jwt-authenticator.js')).JwtAuthenticator.open(jwt, clock),
     () => http && new HttpAuthenticator(http, clock),
-    () => acl?.http && new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics }),
+    () => acl?.http && new HttpAuthorizer(acl.http, { clock }),
     () => orderOf(options.order, options),
   ];
   warnOfUncheckedUsers(options, logger);

@@ -1,0 +1,371 @@
+// The logins and access rules in effect. A reload replaces both in one step.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+import type { FileStatus } from '@robustmq/stdx/watched-files';
+import { LoginBackpressure } from '../limits/login-backpressure.js';
+import type { ListenerOptions } from '../network/transport/listener-options.js';
+import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
+import { AccessHistory } from './access-history.js';
+import { watchRules } from './access-store.js';
+import { Acl, type AclSettings } from './acl.js';
+import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
+import type { RuleChanges } from './acl-rule-table.js';
+import { RuleWarningCache } from './acl-rule-warnings.js';
+import { type AuthOptions, claimNames } from './auth-options.js';
+import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { isReadOnly, whyBarred } from './barred-logins.js';
+import { hasConfiguredLogin, hasConfiguredUsers, type IsStale, LoginChange, LoginStamps } from './login-change.js';
+import { warnOfUncheckedUsers } from './login-order.js';
+import { LoginQueue } from './login-queue.js';
+import { closeLogins, configuredRuleParser, type LoginDeps, type Logins, openLogins } from './logins.js';
+import { registerHttpAuthorizerMetrics } from './metrics.js';
+import type { UserSource } from './password-authenticator.js';
+import { RevocationTracker } from './revocation-tracker.js';
+import { isThenable } from './safe-callbacks.js';
+import { StoredUserAuthenticator } from './stored-user-authenticator.js';
+
+export interface AccessDeps {
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
+  readonly meta: MetaClient;
+  readonly tenant: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: MetricsRegistry;
+  /** Timeout for an authorization decision, in milliseconds. */
+  readonly permissionTimeoutMs: number;
+  /** Timeout from CONNECT to CONNACK, in milliseconds. */
+  readonly admissionTimeoutMs: number;
+  /** @internal */
+  readonly memoryLimitBytes?: number | undefined;
+  readonly listeners?: readonly Pick<ListenerOptions, 'name' | 'auth'>[];
+}
+
+/** Logins and rules that are not in effect. */
+export interface ProposedAccess extends Disposable {
+  readonly logins: Logins;
+  readonly acl: Acl;
+  /** The added, removed and reordered rules. */
+  readonly changed: readonly AclRule[];
+  readonly change: LoginChange;
+  readonly stamps: LoginStamps;
+}
+
+/** Extra time for which a revocation is remembered. It covers the scan of all connections that follows. */
+const REMOVAL_MARGIN_MS = 60_000;
+/** With more rules, the startup does not wait for their warnings. */
+const STARTUP_WARNINGS_RULES_MAX = 1000;
+
+/** As an Authorizer, it checks the access rules and then, if configured, the HTTP authorizer. */
+export class Access implements Authorizer {
+  readonly acl = new Acl([], {});
+  readonly backpressure = new LoginBackpressure();
+  readonly revocations: RevocationTracker;
+  readonly #deps: AccessDeps & LoginDeps;
+  readonly #warnings: ReturnType<typeof trackWarnings>;
+  readonly #ruleListeners: (() => void)[] = [];
+  /** What follows the metadata. */
+  readonly #watchers: { readonly problem?: string | undefined; close(): void }[] = [];
+  /** open() sets these three. */
+  #history!: AccessHistory;
+  #logins!: Logins;
+  #stamps!: LoginStamps;
+  /** Set while a reload disconnects the clients whose logins it changes. */
+  #upcoming: ProposedAccess | undefined;
+  #storedUsers: StoredUserAuthenticator | undefined;
+  /** The password users of all listeners. */
+  #sources: readonly UserSource[] = [];
+  #hasConfiguredLogin = false;
+  #hasAuthorizerMetrics = false;
+  #isClosed = false;
+
+  private constructor(deps: AccessDeps) {
+    const { clock, admissionTimeoutMs, listeners = [], memoryLimitBytes } = deps;
+    this.revocations = new RevocationTracker(clock, admissionTimeoutMs + REMOVAL_MARGIN_MS, (client, keyId) =>
+      whyBarred(client, keyId, {
+        acl: this.acl,
+        sources: this.#sources,
+        logins: this.#logins,
+        hasLogins: this.hasLogins,
+      }),
+    );
+    this.#warnings = trackWarnings(this.acl, deps);
+    this.#deps = {
+      ...deps,
+      listeners,
+      memoryLimitBytes,
+      outcomes: { allow: 0, deny: 0, failed: 0, busy: 0 },
+      revocations: this.revocations,
+      queue: new LoginQueue(clock, this.backpressure),
+      storedUsers: () => this.#openStoredUsers(),
+    };
+  }
+
+  /** Errors: INVALID_OPTION; MetaError. */
+  static async open(options: AuthOptions, deps: AccessDeps): Promise<Access> {
+    const access = new Access(deps);
+    const { acl, revocations } = access;
+    try {
+      access.#history = await AccessHistory.open(deps, (kind) =>
+        kind === 'users' ? revocations.recheck() : acl.keepDenying(),
+      );
+      access.#watchers.push(access.#history);
+      access.#activate(await openLogins(options, access.#deps));
+      const onStoredRules = (changes: RuleChanges): void => {
+        if ([...changes.values()].some((set) => set.length > 0)) access.#history.add('rules');
+        access.#updateRules(changes);
+      };
+      access.#watchers.push(await watchRules(deps, (set) => acl.rules.rulesOf(set), onStoredRules));
+      if (acl.rules.size <= STARTUP_WARNINGS_RULES_MAX) await access.#warnings.refreshed;
+      // While there are rules, a client without an allow rule gets nothing, so it need not be disconnected.
+      access.onRules(() => acl.rules.size === 0 && revocations.recheck());
+      return access;
+    } catch (error) {
+      access.close();
+      throw error;
+    }
+  }
+
+  get logins(): Logins {
+    return this.#logins;
+  }
+
+  /** Whether a login method is configured, on any listener, or a user has ever existed. */
+  get hasLogins(): boolean {
+    return this.#hasConfiguredLogin || this.#history.has('users');
+  }
+
+  /** Whether an authenticator supplies rules or claims. */
+  get hasLoginPermissions(): boolean {
+    const { options } = this.#logins;
+    return (options.jwt?.aclClaim ?? options.http?.aclField ?? claimNames(options)[0]) !== undefined;
+  }
+
+  /** The password files and the JWT key file. */
+  get files(): FileStatus[] {
+    return [...this.#logins.opened.values()].flatMap(({ file }) => file ?? []);
+  }
+
+  /** Returns a message for each external service that is failing or overloaded. */
+  problems(): string[] {
+    const { httpAuthorizer, opened } = this.#logins;
+    const services = [httpAuthorizer, ...this.#watchers, ...Array.from(opened.values(), ({ service }) => service)];
+    return [...new Set(services.flatMap((service) => service?.problem ?? []))];
+  }
+
+  /** Returns a warning for each active rule that is ambiguous or never applies. */
+  warnings(): readonly string[] {
+    return this.#warnings.current;
+  }
+
+  /** Registers a listener for new results of warnings(), which follow a rule change with a delay. */
+  onWarnings(listener: () => void): void {
+    this.#warnings.listeners.push(listener);
+  }
+
+  /** Registers a listener that is called after every rule change. */
+  onRules(listener: () => void): void {
+    this.#ruleListeners.push(listener);
+  }
+
+  mayPublish(client: ClientIdentity, topicName: string, packet: PublishPacket): Verdict | Promise<Verdict> {
+    const verdict = this.acl.mayPublish(client, topicName);
+    const { httpAuthorizer: http } = this.#logins;
+    if (verdict === 'deny' || http === undefined) return verdict;
+    const answer = http.mayPublish(client, topicName, packet);
+    return isThenable(answer) ? this.#unlessReplaced(answer, () => this.mayPublish(client, topicName, packet)) : answer;
+  }
+
+  maySubscribe(client: ClientIdentity, filter: string, request: SubscriptionRequest): Verdict | Promise<Verdict> {
+    const verdict = this.acl.maySubscribe(client, filter, request);
+    const { httpAuthorizer: http } = this.#logins;
+    if (verdict === 'deny' || http === undefined) return verdict;
+    const answer = http.maySubscribe(client, filter);
+    return isThenable(answer) ? this.#unlessReplaced(answer, () => this.maySubscribe(client, filter, request)) : answer;
+  }
+
+  /** The answer of an authorizer that a reload has replaced meanwhile does not count. */
+  #unlessReplaced(answer: Promise<Verdict>, askAgain: () => Verdict | Promise<Verdict>): Promise<Verdict> {
+    const asked = this.#logins.httpAuthorizer;
+    const isReplaced = (): boolean => this.#logins.httpAuthorizer !== asked;
+    return answer.then(
+      (verdict) => (isReplaced() ? askAgain() : verdict),
+      (error: unknown) => (isReplaced() ? askAgain() : Promise.reject(error)),
+    );
+  }
+
+  /** Whether a login that has begun under `used` may have another result now, or after the reload in progress. */
+  isOutdated(client: ClientIdentity, used: Logins): boolean {
+    const next = this.#upcoming?.logins ?? this.#logins;
+    return used.opened !== next.opened && new LoginChange(used, next).isStale(client);
+  }
+
+  /** Returns the login to store with a will or a delayed message. */
+  loginToStore(client: ClientIdentity): string | undefined {
+    return this.#stamps.loginToStore(client);
+  }
+
+  /** The settings that judge a due message. A reload in progress counts, because its disconnections make wills due. */
+  get forDueMessages(): Pick<ProposedAccess, 'acl' | 'stamps'> {
+    return this.#upcoming ?? { acl: this.acl, stamps: this.#stamps };
+  }
+
+  /**
+   * Previews the ACL with the named rule set replaced by `rules`, which may be empty. Without a name, they replace the
+   * configured rules. Errors: INVALID_OPTION.
+   */
+  rulesWith(
+    name: string | undefined,
+    rules: readonly string[],
+    settings?: AclSettings,
+  ): Pick<ProposedAccess, 'acl' | 'changed'> {
+    const after = rules.map(name === undefined ? parseConfiguredRule : parseStoredRule);
+    return {
+      acl: this.acl.with(new Map([[name, after]]), undefined, settings),
+      changed: changedRules(this.acl.rules.rulesOf(name), after),
+    };
+  }
+
+  /** Opens the logins of new options, and changes nothing. Errors: INVALID_OPTION; MetaError. */
+  async propose(options: AuthOptions): Promise<ProposedAccess> {
+    const { acl = {} } = options;
+    const rules = this.rulesWith(undefined, acl.rules ?? [], acl);
+    const logins = await openLogins(options, this.#deps, this.#logins);
+    return {
+      ...rules,
+      logins,
+      change: new LoginChange(this.#logins, logins),
+      stamps: this.#stampsOf(logins),
+      [Symbol.dispose]: () => closeLogins(logins, this.#isClosed ? undefined : this.#logins),
+    };
+  }
+
+  /**
+   * Disconnects the clients whose login may change, and then replaces the logins and the rules in one synchronous step,
+   * which ends with `onApplied`. So no old login meets the new rules, and no new login meets the old ones.
+   */
+  async apply(
+    next: ProposedAccess,
+    { disconnect, onApplied }: { disconnect(isStale: IsStale): Promise<void>; onApplied: (() => void) | undefined },
+  ): Promise<void> {
+    const loginOptionsOf = ({ options: { acl: _acl, advice: _advice, ...others } }: Logins) => others;
+    if (!isDeepStrictEqual(loginOptionsOf(this.#logins), loginOptionsOf(next.logins))) {
+      this.#upcoming = next;
+      try {
+        await disconnect(next.change.isStale);
+      } finally {
+        this.#upcoming = undefined; // in the same step as the replacement
+      }
+    }
+    if (this.#isClosed) return;
+    closeLogins(this.#logins, next.logins);
+    this.#activate(next.logins);
+    onApplied?.();
+    await this.#reloadFiles();
+  }
+
+  /** Replaces the configured rules at once. Errors: INVALID_OPTION, in which case nothing has changed. */
+  async setRules(rules: readonly string[]): Promise<void> {
+    const { options } = this.#logins;
+    this.#updateRules(new Map([[undefined, rules.map(configuredRuleParser(options))]]));
+    await this.#reloadFiles();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const watcher of this.#watchers) watcher.close();
+    if (this.#logins !== undefined) closeLogins(this.#logins);
+  }
+
+  async #reloadFiles(): Promise<void> {
+    await this.#warnings.refreshed;
+    for (const { file } of this.#logins.opened.values()) await file?.reload();
+  }
+
+  #activate(logins: Logins): void {
+    const { options, opened, standard, byListener, httpAuthorizer } = logins;
+    const hadOtherLogins =
+      this.#logins !== undefined && !isDeepStrictEqual([...this.#logins.opened.keys()], [...opened.keys()]);
+    warnOfUncheckedUsers(options, this.#deps.logger);
+    this.#logins = logins;
+    this.#stamps = this.#stampsOf(logins);
+    this.#hasConfiguredLogin = hasConfiguredLogin(logins);
+    const lists = Array.from(opened.values(), ({ sources = [] }) => sources);
+    this.#sources = lists.flat();
+    // A new user bars a token with its name, and an anonymous client that has sent that name.
+    const admitsAnonymous = [standard, ...byListener.values()].some(
+      ({ anonymous = 'nowhere' }) => anonymous !== 'nowhere',
+    );
+    const concernsClients = options.jwt !== undefined || admitsAnonymous;
+    for (const sources of lists) for (const source of sources) this.#follow(source, sources, concernsClients);
+    if (hasConfiguredUsers(logins)) this.#history.add('users');
+    if (httpAuthorizer && !this.#hasAuthorizerMetrics)
+      registerHttpAuthorizerMetrics(this.#deps.metrics, this.#deps.outcomes);
+    this.#hasAuthorizerMetrics ||= httpAuthorizer !== undefined;
+    const { acl = {} } = options;
+    this.#updateRules(new Map([[undefined, (acl.rules ?? []).map(parseConfiguredRule)]]), acl);
+    if (hadOtherLogins) this.revocations.recheck();
+  }
+
+  #follow(source: UserSource, all: readonly UserSource[], concernsClients: boolean): void {
+    // A change has no effect if another source decides about the user.
+    const decides = (name: string): boolean => (all.find((one) => one.hashOf(name)) ?? source) === source;
+    source.onRevoked = (kind, usernames) => this.revocations.add(kind, usernames.filter(decides));
+    source.onSaved = (usernames) => {
+      if (usernames.some((name) => concernsClients || isReadOnly(source.roleOf?.(name)))) this.revocations.recheck();
+    };
+  }
+
+  #stampsOf(logins: Logins): LoginStamps {
+    const isConfigured = hasConfiguredLogin(logins);
+    return new LoginStamps(logins, () => isConfigured || this.#history.has('users'));
+  }
+
+  async #openStoredUsers(): Promise<StoredUserAuthenticator> {
+    if (this.#storedUsers !== undefined) return this.#storedUsers;
+    this.#storedUsers = await StoredUserAuthenticator.open(this.#deps, () => this.#history.add('users'));
+    this.#watchers.push(this.#storedUsers);
+    return this.#storedUsers;
+  }
+
+  #updateRules(changes: RuleChanges, settings?: AclSettings): void {
+    const changed = [...changes].flatMap(([set, after]) => [...this.acl.rules.rulesOf(set), ...after]);
+    this.acl.update(changes, settings);
+    this.#warnings.refresh(changed);
+    for (const listener of this.#ruleListeners) listener();
+  }
+}
+
+/** Finds and logs the warnings in the background. The changes during one pass share the next. */
+function trackWarnings(acl: Acl, { clock, logger }: Pick<AccessDeps, 'clock' | 'logger'>) {
+  const cache = new RuleWarningCache();
+  const passes = new SerialQueue();
+  const pending: (readonly AclRule[])[] = [];
+  const pass = async (): Promise<void> => {
+    const logged = new Set(tracker.current);
+    tracker.current = await cache.refresh(acl.rules, pending.splice(0).flat(), clock);
+    for (const warning of tracker.current) if (!logged.has(warning)) logger.warn(warning);
+    for (const listener of tracker.listeners) listener();
+  };
+  const tracker = {
+    current: [] as readonly string[],
+    listeners: [] as (() => void)[],
+    refreshed: Promise.resolve(),
+    refresh(changed: readonly AclRule[]): void {
+      if (pending.push(changed) === 1) tracker.refreshed = passes.run(pass);
+    },
+  };
+  return tracker;
+}
+
+function changedRules(before: readonly AclRule[], after: readonly AclRule[]): AclRule[] {
+  const [old, given] = [before, after].map((some) => new Set(some.map(({ line }) => line)));
+  const kept = before.filter(({ line }) => given?.has(line));
+  const moved = after.filter(({ line }) => old?.has(line)).filter(({ line }, index) => line !== kept[index]?.line);
+  return [...before.filter(({ line }) => !given?.has(line)), ...after.filter(({ line }) => !old?.has(line)), ...moved];
+}

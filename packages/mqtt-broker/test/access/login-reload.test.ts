@@ -1,0 +1,225 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from '@jest/globals';
+import { at } from '@robustmq/stdx/at';
+import { until } from '@robustmq/stdx/internal/waits';
+import { SignJWT } from 'jose';
+import type { AuthOptions } from '../../src/access/auth-options.js';
+import { AccessStore, hashPassword } from '../../src/index.js';
+import { TestBroker, type TestClient } from '../../src/testing/index.js';
+import type { ConnectFields } from '../../src/testing/test-client.js';
+import { serve } from '../support/http-service.js';
+
+const SECRET = Buffer.from('a secret of at least thirty-two bytes');
+const directory = mkdtempSync(join(tmpdir(), 'robustmq-reload-'));
+const keyFile = join(directory, 'secret');
+writeFileSync(keyFile, SECRET);
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const JWT = { keyFile, algorithms: ['HS256'] };
+const HASH = await hashPassword('secret');
+const USERS = { office: HASH };
+const OFFICE = 'allow all user=office #';
+const BUSY = { type: 'disconnect', reasonCode: 0x89 };
+const persistent = (clientId: string) => ({ clientId, cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
+const willOn = (topicName: string) =>
+  ({ will: { topicName, payload: Buffer.from('x'), qos: 1, retain: false, properties: {} } }) as const;
+
+const tokenOf = ({ clock }: TestBroker, claims: object = {}) =>
+  new SignJWT({ sub: 'ann', name: 'anna', tenant: 'a', exp: Math.floor(clock.wallTime() / 1000) + 300, ...claims })
+    .setProtectedHeader({ alg: 'HS256' })
+    .sign(SECRET);
+const withToken = async (test: TestBroker, fields: ConnectFields = {}) =>
+  test.connect({ password: await tokenOf(test), ...fields });
+const withPassword = (test: TestBroker, username: string, fields: ConnectFields = {}) =>
+  test.connect({ username, password: 'secret', ...fields });
+
+const start = (auth: AuthOptions) => TestBroker.start({ auth, engine: { streams: ['log keep=1d log/#'] } });
+const reload = (test: TestBroker, auth: AuthOptions) =>
+  test.running.reconfigure({ rules: auth.acl?.rules ?? [], auth, limits: {} });
+
+async function publish(client: TestClient, topicName: string): Promise<number> {
+  client.publish({ topicName, qos: 1 });
+  return (await client.receive('puback')).reasonCode;
+}
+
+async function received(test: TestBroker, client: TestClient): Promise<string[]> {
+  await test.idle();
+  return client.take().flatMap((packet) => (packet.type === 'publish' ? packet.topicName : []));
+}
+
+const BASE = { anonymous: 'loopback', users: USERS, jwt: JWT } as const;
+
+it.each<[string, AuthOptions, string[]]>([
+  ['new rules', { acl: { rules: ['allow all #'] } }, []],
+  ['an unrelated user', { users: { ...USERS, zoe: HASH } }, []],
+  ['a user with the name of a token', { users: { ...USERS, ann: HASH } }, ['token']],
+  ['another password', { users: { office: await hashPassword('other') } }, ['password']],
+  ['a removed user', { users: {} }, ['password']],
+  ['another issuer', { jwt: { ...JWT, issuer: 'other' } }, ['token']],
+  ['an added claim', { jwt: { ...JWT, claims: ['tenant'] } }, ['token']],
+  ['the removal of tokens', { jwt: undefined }, ['token']],
+  ['certificate logins', { certificate: 'common_name' }, []],
+  ['an assigned client id', { clientIds: { office: 'other' } }, ['password']],
+  ['the end of anonymous access', { anonymous: 'nowhere' }, ['anonymous']],
+])('a reload with %s disconnects the clients that its preview names', async (_, change, expected) => {
+  await using test = await start(BASE);
+  const clients = {
+    anonymous: await test.connect({ clientId: 'anonymous' }),
+    password: await withPassword(test, 'office', { clientId: 'password' }),
+    token: await withToken(test, { clientId: 'token' }),
+  };
+  const { disconnected } = await test.running.access.previewLogins({ ...BASE, ...change });
+  await reload(test, { ...BASE, ...change });
+  await test.idle();
+  const closed = Object.entries(clients).flatMap(([id, client]) => (client.take().length > 0 ? id : []));
+  expect({ disconnected, closed }).toEqual({ disconnected: expected, closed: expected });
+});
+
+it('adds token logins beside connected password users', async () => {
+  await using test = await start({ users: USERS });
+  const office = await withPassword(test, 'office');
+  await office.subscribe('#');
+  await expect(withToken(test)).rejects.toThrow();
+  await reload(test, { users: USERS, jwt: JWT });
+  await publish(await withToken(test), 'a');
+  expect(await received(test, office)).toEqual(['a']);
+});
+
+it('the first login disconnects an anonymous device, which keeps its queue under its new name', async () => {
+  await using test = await start({});
+  const device = await withPassword(test, 'ann', persistent('device'));
+  await device.subscribe('ann/#', { qos: 1 });
+  await reload(test, { users: { ...USERS, ann: HASH }, acl: { rules: [OFFICE, 'allow all ${username}/#'] } });
+  expect(await device.receive('disconnect')).toMatchObject(BUSY);
+  await publish(await withPassword(test, 'office'), 'ann/in');
+  await test.advance('10s');
+  expect(await received(test, await withPassword(test, 'ann', persistent('device')))).toEqual(['ann/in']);
+});
+
+it('a stored user disconnects a client that has only sent its name, which keeps its queue', async () => {
+  await using test = await start({ anonymous: 'loopback' });
+  const reader = await withPassword(test, 'ann', persistent('reader'));
+  await reader.subscribe('ann', { qos: 1 });
+  await new AccessStore(test.meta).setUser('ann', 'secret');
+  await new AccessStore(test.meta).setRules('10', ['allow all ${username}']);
+  await reader.receive('disconnect');
+  await publish(await withPassword(test, 'ann'), 'ann');
+  expect(await received(test, await withPassword(test, 'ann', persistent('reader')))).toEqual(['ann']);
+});
+
+const OPEN = { users: USERS, jwt: JWT, acl: { rules: ['allow all #'] } };
+const BY_TENANT = {
+  users: USERS,
+  jwt: { ...JWT, claims: ['tenant'] },
+  acl: { rules: [OFFICE, 'allow all ${claim.tenant}/#'] },
+};
+
+async function startWithDevice(filter = 'a/in') {
+  const test = await start(OPEN);
+  const office = await withPassword(test, 'office', persistent('office'));
+  await office.subscribe(['a/will', 'a/late'], { qos: 1 });
+  const device = await withToken(test, { ...persistent('device'), ...willOn('a/will') });
+  await device.subscribe(filter, { qos: 1 });
+  await publish(device, '$delayed/5/a/late');
+  return Object.assign(test, { office, device });
+}
+
+it.each(['a/in', '+/in', '$share/g/a/in'])(
+  'rules that need a new claim keep the queue of %s, the will and the delayed message',
+  async (filter) => {
+    await using test = await startWithDevice(filter);
+    await reload(test, BY_TENANT);
+    expect(await test.device.receive('disconnect')).toMatchObject(BUSY);
+    await publish(await withPassword(test, 'office'), 'a/in');
+    await test.advance('6s');
+    expect(await received(test, test.office)).toEqual(['a/will', 'a/late']);
+    expect(await received(test, await withToken(test, persistent('device')))).toEqual(['a/in']);
+  },
+);
+
+it('rules that need another name keep the will and the delayed message', async () => {
+  await using test = await startWithDevice();
+  const acl = { rules: [OFFICE, 'allow all user=anna a/#'] };
+  const renaming = { users: USERS, jwt: { ...JWT, usernameClaim: 'name' }, acl };
+  expect(await test.running.access.previewLogins(renaming)).toEqual({ disconnected: ['device'], renamedSessions: 1 });
+  await reload(test, renaming);
+  await test.advance('6s');
+  expect(await received(test, test.office)).toEqual(['a/will', 'a/late']);
+});
+
+it.each([
+  ['deny the topic', ['deny publish a/#', 'allow all ${claim.tenant}/#']],
+  ['allow it to nobody', ['allow all b/${claim.tenant}/#']],
+  ['deny it to the unchanged name', ['deny all user=ann a/#', 'allow all ${claim.tenant}/#']],
+])('new rules that %s drop the will and the delayed message', async (_, rules) => {
+  await using test = await startWithDevice();
+  await reload(test, { ...BY_TENANT, acl: { rules: [OFFICE, ...rules] } });
+  await test.advance('6s');
+  expect(await received(test, test.office)).toEqual([]);
+});
+
+it('a login under the new settings is judged by its own claims', async () => {
+  await using test = await start(OPEN);
+  const office = await withPassword(test, 'office');
+  await office.subscribe('#');
+  await reload(test, { ...BY_TENANT, acl: OPEN.acl });
+  const device = await withToken(test, willOn('b/will'));
+  await publish(device, '$delayed/5/b/late');
+  await reload(test, BY_TENANT);
+  device.disconnect({ reasonCode: 0x04 });
+  await test.advance('6s');
+  expect(await received(test, office)).toEqual([]);
+});
+
+it('a reload that cannot open a login changes nothing', async () => {
+  await using test = await start(OPEN);
+  const device = await withToken(test);
+  const broken = { ...BY_TENANT, passwordFile: join(directory, 'missing'), acl: { rules: ['deny all #'] } };
+  await expect(reload(test, broken)).rejects.toThrow('missing');
+  expect([await publish(device, 'b'), await publish(await withToken(test), 'b')]).toEqual([0x10, 0x10]);
+});
+
+it('closes a reader of streams whose login changes, and no other', async () => {
+  await using test = await start(OPEN);
+  const open = async (username: string, password: string) => {
+    const reader = test.running.readers.open({ address: '127.0.0.1', port: 1, scope: 'loopback' });
+    await reader.logIn({ clientId: username, username, password: Buffer.from(password) });
+    await reader.authorize(at(test.running.readers.streams.streams(), 0));
+    return reader;
+  };
+  const readers = [await open('ann', await tokenOf(test)), await open('office', 'secret')];
+  await reload(test, BY_TENANT);
+  expect(readers.map(({ signal }) => signal.aborted)).toEqual([true, false]);
+});
+
+/** A service that allows everything, but only when the test says so. */
+async function slowService() {
+  const answers: (() => void)[] = [];
+  const served = await serve((_request, response) => answers.push(() => response.end('{"result":"allow"}')));
+  return Object.assign(served, { answers });
+}
+
+it('the late answer of a replaced authorizer allows nothing', async () => {
+  await using old = await slowService();
+  await using next = await serve((_request, response) => response.end('{"result":"deny"}'));
+  await using test = await start({ acl: { http: { url: old.url } } });
+  const published = publish(await test.connect(), 'a');
+  await until(() => old.answers.length > 0);
+  await reload(test, { acl: { http: { url: next.url } } });
+  at(old.answers, 0)();
+  expect(await published).toBe(0x87);
+});
+
+it('the late answer of a removed login service admits nobody', async () => {
+  await using old = await slowService();
+  await using test = await start({ users: USERS, http: { url: old.url } });
+  const login = withPassword(test, 'stranger');
+  await until(() => old.answers.length > 0);
+  await reload(test, { users: USERS });
+  at(old.answers, 0)();
+  await expect(login).rejects.toThrow();
+});
