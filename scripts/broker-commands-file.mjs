@@ -5,7 +5,7 @@ import { normalize, resolve } from 'node:path';
 
 /** The files behind import() that need the broker. */
 const SEPARATE = [
-  'roles/src/start/configuration/config-check.ts',
+  'roles/src/config-check/config-check.ts',
   'mosquitto-import/src/import-command.ts',
   'mosquitto-import/src/import-bridges.ts',
   'admin/src/cli/backup-handlers.ts',

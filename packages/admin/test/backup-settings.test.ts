@@ -53,14 +53,14 @@ it('a backup stores the reloaded settings that wait for a restart', async () => 
 it('a backup that the node creates stores the settings in effect, although a restart will change them', async () => {
   await using server = await ConfiguredServer.start();
   const location = { 'backup.location': join(server.directory, 'backup') };
-  server.write({ ...location, 'mqtt.auth.anonymous': 'nowhere' });
+  server.write({ ...location, 'mqtt.topics.auto_subscribe': ['news'] });
   await server.restart();
   const token = /rmq_\S+/.exec((await server.run('tokens add cron --role admin')).text)?.[0] ?? '';
   server.write(location);
   await server.run('reload');
   const url = `http://${server.node.addresses.get('http')}`;
   await runCommand(['backups', 'add', '--url', url], { variables: { ROBUSTMQ_TOKEN: token } });
-  expect(await storedSettings(server)).toContain('anonymous = "nowhere"');
+  expect(await storedSettings(server)).toContain('auto_subscribe = ["news"]');
 });
 
 type Run = typeof printBrokerSettings.run;

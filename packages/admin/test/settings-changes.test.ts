@@ -3,7 +3,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { healthProblems } from '@robustmq/roles';
+import { hashPassword } from '@robustmq/mqtt-broker';
 import { ConfiguredServer, type Services, startServices } from './configured-server.js';
 
 let services: Services;
@@ -13,6 +13,7 @@ beforeAll(async () => {
 afterAll(() => services.close());
 
 const result = (outcome: number | string, pattern = /^/) => ({ outcome, text: expect.stringMatching(pattern) });
+const SESSION = { clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
 const rules = (...lines: string[]) => ({ 'mqtt.acl.rules': lines });
 
 it('a terminal asks unless the change is harmless, and a script only for a risk', async () => {
@@ -38,47 +39,95 @@ it('warns of a file that brings back a grant which a revision has removed', asyn
   expect((await server.apply(exported)).text).not.toMatch(/brings back/);
 });
 
-it('denies at once, and grants only when the new authorizer runs', async () => {
+it('applies a new authorizer together with the rules that rely on it, and keeps its metric', async () => {
   await using server = await ConfiguredServer.start(rules('allow all old', 'allow all both'));
   const topics = ['old', 'both', 'new', 'payroll'];
-  const file = { ...rules('deny all old', 'allow all #'), 'mqtt.acl.http.url': `http://${services.address}/` };
-  expect(await server.apply(file)).toEqual(result(0, /Restart node 1 for mqtt.acl.http.url, mqtt.acl.rules/));
-  expect(await server.readable(topics)).toEqual(['both']);
-  await server.restart();
-  expect(await server.readable(topics)).toEqual(['both', 'new']);
+  const file = (path: string) => ({
+    ...rules('deny all old', 'allow all #'),
+    'mqtt.acl.http.url': `http://${services.address}/${path}`,
+  });
+  for (const path of ['first', 'second']) {
+    expect((await server.apply(file(path))).text).not.toMatch(/restart/i);
+    expect(await server.readable(topics)).toEqual(['both', 'new']);
+  }
+  const metrics = await (await fetch(`http://${server.node.addresses.get('http')}/metrics`)).text();
+  expect(metrics).toMatch(/http_authorizer_answers_total\{.*outcome="deny".*\} 2\n/);
 });
 
-it('holds back new rules with the stricter default that they were written for', async () => {
+it('refuses new rules as a whole while their stricter default is not confirmed', async () => {
   await using server = await ConfiguredServer.start({ 'mqtt.acl.default': 'allow', ...rules('deny all payroll') });
   const topics = ['payroll', 'granted', 'denied', 'unlisted'];
-  server.write({ 'mqtt.acl.default': 'deny', ...rules('allow all granted', 'deny all denied') });
-  const reload = await server.run('reload');
-  expect(reload).toEqual(result(0, /without a confirmation.*mqtt.acl.default, mqtt.acl.rules. Run `reload --yes`/));
-  expect(reload.text).not.toMatch(/restart/);
-  expect(await server.run('status')).toEqual(result(0, /held back until `reload --yes`.*mqtt.acl.rules/));
-  expect(await server.run('config export')).toEqual(result(0, /mqtt.acl.rules awaits `reload --yes`/));
-  expect(await server.readable(topics)).toEqual(['granted', 'unlisted']);
+  server.write({ 'mqtt.acl.default': 'deny', ...rules('allow all granted', 'deny all denied'), 'log.level': 'warn' });
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /mqtt.acl.default.*`reload --yes`/));
+  expect(await server.run('status')).toEqual(result(0, /was not reloaded.*`reload --yes`/s));
+  expect([await server.readable(topics), server.node.config.log.level]).toEqual([topics.slice(1), 'info']);
   await server.run('reload --yes');
   expect(await server.readable(topics)).toEqual(['granted']);
-  expect((await server.run('status')).text).not.toMatch(/held back/);
+  expect((await server.run('status')).text).not.toMatch(/not reloaded/);
 });
 
-it('adds a claim to a running login, and holds back only the quota that uses it', async () => {
-  await using server = await ConfiguredServer.start({
-    ...services.jwt,
-    ...rules('allow all acme/in', 'allow all old'),
-  });
-  const readable = () =>
-    server.readable(['acme/in', 'beta/in', 'old', 'new'], services.login('ann', { tenant: 'acme' }));
+it('adds a claim with its rules and quota after a confirmation, which SIGHUP cannot give', async () => {
+  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
+  const login = services.login('ann', { tenant: 'acme' });
+  const readable = () => server.readable(['acme/in', 'beta/in', 'old'], login);
+  const device = server.open();
+  await device.connect({ clientId: 'device', ...login });
   server.write({
     ...services.jwt,
     'mqtt.auth.jwt.claims': ['tenant'],
-    ...rules(`allow all \${claim.tenant}/in`, 'allow all new'),
-    quotas: { tenants: { per: 'claim.tenant', max_sessions: 5 }, users: { max_sessions: 5 } },
+    ...rules(`allow all \${claim.tenant}/in`),
+    quotas: { tenants: { per: 'claim.tenant', max_sessions: 5 } },
   });
-  expect(await server.run('reload')).toEqual(result(0, /applied: mqtt.auth.jwt.claims, mqtt.acl.rules/));
-  expect(await server.run('reload')).toEqual(result(0, /restart required: quotas.tenants/));
-  expect([await readable(), Object.keys(server.node.config.quotas)]).toEqual([['acme/in', 'new'], ['users']]);
+  const named = result(0, /disconnects 1 client of node 1 \(device\)/);
+  expect(await server.run('reload --dry-run')).toEqual(named);
+  expect(await server.run('reload', { isTerminal: true, input: 'n\n' })).toEqual(result('DECLINED'));
+  await expect(server.node.reloader.reload('SIGHUP')).rejects.toThrow(/mqtt.auth.jwt.claims.*`reload --yes`/);
+  expect([await readable(), device.take()]).toEqual([['old'], []]);
+  expect(await server.run('reload --yes')).toEqual(named);
+  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
+  expect([await readable(), Object.keys(server.node.config.quotas)]).toEqual([['acme/in'], ['tenants']]);
+});
+
+it('counts the sessions that another source of user names would lock, and names the remedy', async () => {
+  await using server = await ConfiguredServer.start(services.jwt);
+  const device = server.open();
+  await device.connect({ ...services.login('ann', { name: 'anna' }), ...SESSION });
+  device.disconnect();
+  await device.closed;
+  const file = { ...services.jwt, 'mqtt.auth.jwt.username_claim': 'name' };
+  const counted = /1 persistent session of node 1 will refuse .*session_takeover/;
+  server.write(file);
+  expect(await server.run('reload --dry-run')).toEqual(result(0, counted));
+  expect(await server.apply(file, '--dry-run')).toEqual(result(0, counted));
+  expect(await server.apply(file, '')).toEqual(result('NOT_SAFE', /log in again.*username_claim/s));
+});
+
+it.each([
+  ['an unreadable password file', { 'mqtt.auth.password_file': '/missing/passwords' }, /missing\/passwords/],
+  ['an edited listener', { 'mqtt.listeners.tcp.auth.anonymous': 'nowhere' }, /listeners.tcp.auth.anonymous awaits a restart/],
+  ['a new plug-in', { 'mqtt.plugins': ['/plugin.mjs'] }, /mqtt.plugins awaits a restart/],
+])('refuses new rules beside %s', async (_, edit, reason) => {
+  await using server = await ConfiguredServer.start(rules('allow all old'));
+  server.write({ ...edit, ...rules('allow all new') });
+  expect(await server.run('reload --yes')).toEqual(result('CONFIG_INVALID', reason));
+  expect(await server.readable(['old', 'new'])).toEqual(['old']);
+});
+
+it('a refused reload still reads the password file, and `config apply` is refused too', async () => {
+  const passwords = `${services.passwordFile}-2`;
+  writeFileSync(passwords, `ann:${await hashPassword('secret')}\n`);
+  const file = { 'mqtt.auth.password_file': passwords, ...rules('allow all old') };
+  await using server = await ConfiguredServer.start(file);
+  const ann = { username: 'ann', password: 'secret' };
+  expect(await server.readable(['old'], ann)).toEqual(['old']);
+  const edited = { ...file, 'mqtt.listeners.tcp.auth.anonymous': 'nowhere' };
+  server.write(edited);
+  expect(await server.run('reload')).toEqual(result(0, /restart required: mqtt.listeners.tcp.auth.anonymous/));
+  expect(await server.apply({ ...file, ...rules('allow all #') })).toEqual(result('CONFIG_INVALID', /awaits a restart/));
+  writeFileSync(passwords, `bob:${await hashPassword('secret')}\n`);
+  server.write({ ...edited, ...rules('allow all #') });
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /awaits a restart/));
+  expect(await server.readable(['old'], ann)).toEqual([]);
 });
 
 it('counts a delayed message that lacks an added claim only if a change revokes it', async () => {
@@ -97,18 +146,10 @@ it('counts a delayed message that lacks an added claim only if a change revokes 
   expect(await server.apply(file('deny all user=ann #'), '--dry-run')).toEqual(result(0, /delete 1 delayed message/));
 });
 
-it('grants nothing new to anonymous clients that the new file refuses', async () => {
-  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
-  await server.apply({ ...services.jwt, 'mqtt.auth.anonymous': 'nowhere', ...rules('allow all #') });
-  expect(await server.readable(['old', 'new'])).toEqual(['old']);
-  expect(await server.readable(['old', 'new'], services.login('ann', {}))).toEqual(['old', 'new']);
-});
-
-it('keeps the queue of a client that is anonymous only until the first login runs', async () => {
+it('keeps the queue of a client that is anonymous only until the first login', async () => {
   await using server = await ConfiguredServer.start();
   const login = services.login('ann', {});
-  const device = { clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
-  const session = { ...login, ...device };
+  const session = { ...login, ...SESSION };
   const first = server.open();
   await first.connect(session);
   await first.subscribe('to/ann', { qos: 1 });
@@ -121,12 +162,7 @@ it('keeps the queue of a client that is anonymous only until the first login run
 
   const applied = await server.apply({ ...services.jwt, ...rules(`allow all to/\${username}`) }, '');
   expect([applied.outcome, /would delete/.test(applied.text)]).toEqual([0, false]);
-  expect(await server.run('reload')).toEqual(result(0));
-  await expect(server.readable(['to/ann'], login)).rejects.toThrow();
-  const early = server.open();
-  await expect(early.connect(device)).rejects.toThrow('was closed');
-
-  await server.restart();
+  expect(await server.open().connect(SESSION)).toMatchObject({ reasonCode: 0x87 });
   const late = server.open();
   expect(await late.connect(session)).toMatchObject({ sessionPresent: true });
   expect(String((await late.receive('publish')).payload)).toBe('kept');
@@ -142,70 +178,6 @@ it('corrects a mistyped list claim without a restart', async () => {
       ...rules(`allow all \${claim.${name}}`),
     });
   expect(await server.readable(['a', 'b', 'c'], services.login('ann', { groups: ['a', 'b'] }))).toEqual(['a', 'b']);
-});
-
-it('asks a terminal before it keeps clients out, and reports them until the rules are restored', async () => {
-  await using server = await ConfiguredServer.start();
-  const device = server.open();
-  await device.connect({ clientId: 'device', ...services.login('ann', {}) });
-  await device.subscribe('to/ann', { qos: 1 });
-  server.write({ ...services.jwt, ...rules(`allow all to/\${username}`) });
-  const named = result(0, /disconnects 1 client of node 1 \(device\) until you restart/);
-  expect(await server.run('reload --dry-run')).toEqual(named);
-  expect(await server.run('reload', { isTerminal: true, input: 'n\n' })).toEqual(result('DECLINED'));
-  expect(await server.run('reload')).toEqual(named);
-  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
-  const problems = async () => healthProblems(await server.node.health.report());
-  expect(await problems()).toEqual([expect.stringMatching(/restart this broker, or restore the previous rules/)]);
-  server.write(services.jwt);
-  await server.run('reload');
-  expect([await problems(), await server.readable(['to/ann'])]).toEqual([[], ['to/ann']]);
-});
-
-it('judges by the sent name before the first password login, except for the consumers of a queue', async () => {
-  await using server = await ConfiguredServer.start(rules('allow all to/#'));
-  const guest = server.open();
-  await guest.connect({ clientId: 'guest', username: 'guest' });
-  await guest.subscribe('to/all');
-  const file = {
-    'mqtt.auth.password_file': services.passwordFile,
-    'queues.jobs': { filter: 'to/ann', consumers: ['ann'] },
-    ...rules('deny all user=guest #', 'allow all to/all', `allow all +/\${username}`),
-  };
-  expect(await server.apply(file, '')).toEqual(result(0, /guest would no longer be allowed to read to.all/));
-  expect(await server.run('reload')).toEqual(result(0, /unless users are stored, names are not verified/));
-  expect(await server.readable(['to/ann', 'to/bob', 'new/ann'], { username: 'ann' })).toEqual(['to/ann']);
-  await expect(server.readable(['$share/jobs/to/ann'], { username: 'ann' })).rejects.toThrow();
-});
-
-it('keeps the persistent session of a client that sends no name before the first password login', async () => {
-  await using server = await ConfiguredServer.start();
-  const [device, guest] = [server.open(), server.open()];
-  const session = { clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
-  await device.connect(session);
-  await guest.connect({ clientId: 'guest' });
-  for (const client of [device, guest]) await client.subscribe('to/ann', { qos: 1 });
-  server.write({ 'mqtt.auth.password_file': services.passwordFile, ...rules(`allow all to/\${username}`) });
-  expect(await server.run('reload')).toEqual(result(0, /disconnects 1 client of node 1 \(device\)/));
-  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
-  const [publisher, named] = [server.open(), server.open()];
-  await publisher.connect({ clientId: 'publisher', username: 'ann' });
-  publisher.publish({ topicName: 'to/ann', payload: 'kept', qos: 1 });
-  await publisher.receive('puback');
-  await expect(server.open().connect(session)).rejects.toThrow('was closed');
-  await named.connect({ ...session, username: 'ann' });
-  expect(String((await named.receive('publish')).payload)).toBe('kept');
-});
-
-it('keeps a subscription whose grant waits again', async () => {
-  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
-  const file = { ...services.jwt, 'mqtt.auth.anonymous': 'nowhere', ...rules('allow all old', 'allow all new') };
-  expect(await server.apply(file, '')).toEqual(result(0, /grants for anonymous clients await the restart/));
-  const device = server.open();
-  await device.connect(services.login('ann', {}));
-  await device.subscribe('#', { qos: 1 });
-  expect(await server.apply({ ...file, 'mqtt.auth.jwt.issuer': 'one' }, '')).toEqual(result(0, /disconnects 1 client/));
-  expect(await device.receive('disconnect')).toMatchObject({ reasonCode: 0x89 });
 });
 
 it('fails one reload for an edit that the stored file overrides, and warns of it afterwards', async () => {

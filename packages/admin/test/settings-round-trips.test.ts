@@ -158,24 +158,15 @@ function drawFile(prng: Prng): Record<string, unknown> {
 async function observe(server: ConfiguredServer) {
   const ann = services.login('ann', { tenant: 'acme', iss: 'us', aud: 'mqtt', acl: ['allow all news'] });
   const granted: string[] = [];
-  const provisional: string[] = [];
   for (const login of [{ username: undefined }, ann])
-    for (const topic of TOPICS) {
-      const request = `${login.username} ${topic}`;
-      try {
-        if ((await server.readable([topic], login)).length > 0) granted.push(request);
-      } catch (error) {
-        expect(String(error)).toContain('after the pending restart');
-        provisional.push(request);
-      }
-    }
+    for (const topic of TOPICS)
+      if ((await server.readable([topic], login)).length > 0) granted.push(`${login.username} ${topic}`);
   const broker = runningBroker(server.node);
   const streams = broker?.streams.status.active
     .filter(({ name }) => name === 'one')
     .map((one) => ({ ...one, sinceMs: 0 }));
   return {
     granted,
-    provisional,
     streams,
     settings: server.node.loaded,
     queue: broker?.admin.shareGroups.declaration('one'),
@@ -184,11 +175,9 @@ async function observe(server: ConfiguredServer) {
 
 type Observed = Awaited<ReturnType<typeof observe>>;
 
-async function expectChange(server: ConfiguredServer, output: string, from: Observed, to: Observed): Promise<void> {
-  const { granted, provisional, settings } = await observe(server);
-  const kept = [...granted, ...provisional];
-  expect(granted.filter((one) => !from.granted.includes(one) && !to.granted.includes(one))).toEqual([]);
-  expect(from.granted.filter((one) => to.granted.includes(one) && !kept.includes(one))).toEqual([]);
+async function expectChange(server: ConfiguredServer, output: string, _from: Observed, to: Observed): Promise<void> {
+  const { granted, settings } = await observe(server);
+  expect(granted).toEqual(to.granted);
   const differing = (own: Observed['settings']) =>
     clusterChanges(to.settings, own).flatMap(({ key }) => (output.includes(`${key} cannot be lowered`) ? [] : key));
   const restart = /^Afterwards, restart .*/m.exec(output)?.[0];
@@ -197,7 +186,7 @@ async function expectChange(server: ConfiguredServer, output: string, from: Obse
   for (const [, command = ''] of output.matchAll(/To reset it, run `(.*?)`/g))
     expect(await server.run(`${command} --yes`)).toEqual(result(0));
   const now = await observe(server);
-  expect([differing(now.settings), now.granted, now.provisional]).toEqual([[], to.granted, []]);
+  expect([differing(now.settings), now.granted]).toEqual([[], to.granted]);
   if (!output.includes('The queue one keeps its jobs')) expect(now.queue).toEqual(to.queue);
   if (!output.includes('stream one stays on disk')) expect(now.streams).toEqual(to.streams);
 }

@@ -100,7 +100,7 @@ export async function endOfAnonymousAccess(
     local.length > 0 && `These anonymous clients are disconnected: ${nameClients(local)}`,
     offline.length > 0 && `These are offline, and need a login to return: ${nameClients(offline)}`,
     local.length + offline.length > 0 && 'Persistent sessions keep their queues',
-    `To admit local clients without a login, set ${KEEP_LOCAL_CLIENTS}, and restart the server`,
+    `To admit local clients without a login, set ${KEEP_LOCAL_CLIENTS}, and reload the configuration`,
   ];
   return { warning: sentences.filter(Boolean).join('. '), connections: local.length };
 }

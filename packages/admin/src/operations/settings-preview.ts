@@ -120,6 +120,7 @@ const REASONS: Readonly<Record<string, string>> = {
   deletes: 'messages may be deleted by',
   deletesUncounted: 'no broker can count the messages that may be deleted by',
   removes: 'it removes',
+  changesLogin: 'clients must log in again after a change of',
   isPermanent: 'no rollback can undo',
   movesSecret: 'a secret goes to another host with',
   unprotects: 'it drops a protection in',

@@ -1,6 +1,5 @@
 // The conditions with which setting-table.ts classifies the change of one setting. This file has no side effects.
 
-import { isDeepStrictEqual } from 'node:util';
 import { parseDuration } from '@robustmq/stdx/duration';
 
 export interface ValueChange {
@@ -71,10 +70,6 @@ export const losesItem =
   (pattern = /^/): Condition =>
   ({ before, after }) =>
     hasExtraItem(before, after, pattern);
-
-/** The new list starts with the old one. */
-export const appended: Condition = ({ before, after }) =>
-  isDeepStrictEqual(itemsOf(after).slice(0, itemsOf(before).length), itemsOf(before));
 
 /**
  * For a list in which the first match decides, such as access rules. True if an item that matches the pattern is new,

@@ -7,8 +7,8 @@ import { assert } from '@robustmq/stdx/assert';
 import { type StopAttempt, tryLockForStop } from '../departure/departure-lock.js';
 import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-monitor.js';
 import type { Node } from '../node/node.js';
+import { refreshPeers } from '../node/refresh-peers.js';
 import { knownMetaEndpoints } from '../rpc-clients/create-meta-client.js';
-import { refreshPeers } from '../start/registration/peer-request-handlers.js';
 
 export interface ClusterStatus {
   /** Undefined until the node has read the metadata. */

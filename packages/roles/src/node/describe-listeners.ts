@@ -1,8 +1,7 @@
 // Describes the client listeners of this node for display.
 
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
-
-export type ListenerSettings = ReturnType<typeof enabledListeners>[number];
+import type { ListenerSettings } from '../settings/options/listener-options.js';
 
 export interface ShownListener {
   /** The description in the log, such as `MQTT over TLS (devices)`. */

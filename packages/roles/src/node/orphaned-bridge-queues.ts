@@ -2,8 +2,8 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { BridgeMetadataStore } from '../settings/bridge-metadata-store.js';
 import { type BridgeProblem, type BridgeReport, formatDuration, lagMsOf } from '../status/bridge-status.js';
-import type { BridgeMetadataStore } from './bridge-metadata-store.js';
 
 export interface OrphanReport {
   /** The former name of the bridge. */

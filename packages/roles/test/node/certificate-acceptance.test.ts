@@ -9,10 +9,10 @@ import { createLogger, Health, loadConfig } from '@robustmq/node-runtime';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { checkConfig } from '../../src/config-check/config-check.js';
 import { watchGrpcCertificates } from '../../src/node/certificate-files.js';
-import { Reloader } from '../../src/node/config-reload.js';
-import { tlsProblems } from '../../src/node/reload-report.js';
-import { checkConfig } from '../../src/start/configuration/config-check.js';
+import { tlsProblems } from '../../src/reload/reload-report.js';
+import { Reloader } from '../../src/reload/reloader.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-acceptance-'));
 afterAll(() => rmSync(directory, { recursive: true }));

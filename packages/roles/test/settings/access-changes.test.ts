@@ -1,5 +1,5 @@
 // Reloads a running broker with a sequence of random files, and compares what its clients may then do with what they
-// may do under each file alone. `FIRST_SEED=1000 SEEDS=2000` runs other seeds.
+// may do after a start with the file. `FIRST_SEED=1000 SEEDS=2000` runs other seeds.
 
 import { rmSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -16,18 +16,16 @@ import {
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, type LoadedConfig, loadConfig, publicName } from '@robustmq/node-runtime';
 import { allSettings } from '@robustmq/node-runtime/internal';
-import { at } from '@robustmq/stdx/at';
 import { GiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { mockHttp } from '../../../mqtt-broker/test/support/mock-http.js';
-import { Reloader } from '../../src/node/config-reload.js';
-import { interimSettings } from '../../src/settings/interim-settings.js';
-import { enforcedRules } from '../../src/settings/node-settings.js';
-import { claimsOf } from '../../src/settings/pending-access.js';
-import { brokerOptions } from '../../src/start/configuration/broker-options.js';
+import { AccessChangeRefused } from '../../src/reload/access-change.js';
+import { interimSettings } from '../../src/reload/interim-settings.js';
+import { Reloader } from '../../src/reload/reloader.js';
+import { accessOptions, brokerOptions } from '../../src/settings/options/broker-options.js';
 import {
   CLIENTS,
   type Client,
@@ -53,11 +51,9 @@ const REQUESTS = [
 interface Answers {
   readonly username?: string | undefined;
   readonly allowed: readonly string[];
-  /** The requests that are denied provisionally, by a disconnection without an answer. */
-  readonly deferred: readonly string[];
+  readonly isClosed: boolean;
 }
 
-type Rules = ReturnType<typeof enforcedRules>;
 type OpenListener = NonNullable<StartBrokerDeps['openListener']>;
 
 /** The real broker, with the options of a server, and connections in memory. */
@@ -107,16 +103,12 @@ async function start(loaded: LoadedConfig) {
     return { username: broker.admin.identityOf(clientId)?.username, send, close };
   };
   const ask = async (who: Client, earlier?: Awaited<ReturnType<typeof connect>>): Promise<Answers> => {
-    let connection = earlier ?? (await connect(who));
-    const answers = { username: connection?.username, allowed: [] as string[], deferred: [] as string[] };
+    const connection = earlier ?? (await connect(who));
+    const answers = { username: connection?.username, allowed: [] as string[], isClosed: connection === undefined };
     for (const request of REQUESTS) {
-      if (connection === undefined) break;
-      const code = await connection.send(request).catch(() => undefined);
-      if (code === undefined) {
-        answers.deferred.push(request);
-        await connection.close();
-        connection = await connect(who);
-      } else if (code < 0x80) answers.allowed.push(request);
+      const code = answers.isClosed ? undefined : await connection?.send(request).catch(() => undefined);
+      if (code === undefined) answers.isClosed = true;
+      else if (code < 0x80) answers.allowed.push(request);
     }
     await connection?.close();
     return answers;
@@ -124,15 +116,8 @@ async function start(loaded: LoadedConfig) {
   return {
     connect,
     ask,
-    /** Whether the rules would allow a request if the client's name were true. */
-    async allowsName({ username }: Client, request: string): Promise<boolean> {
-      const topic = at(request.split(' '), 2).replace('$share/g/', '');
-      const action = request.startsWith('publish') ? 'publish' : 'subscribe';
-      return (await broker.checkAccess({ clientId: 'named', username, action, topic })).decision === 'allow';
-    },
-    enforce({ rules, default: aclDefault, previous: previousRules }: Rules, { mqtt }: Config) {
-      return broker.reconfigure({ rules, aclDefault, previousRules, claims: claimsOf(mqtt.auth), limits: {} });
-    },
+    enforce: (config: Config) =>
+      broker.reconfigure({ rules: config.mqtt.acl.rules, auth: accessOptions(config), limits: {} }),
     async [Symbol.asyncDispose]() {
       await broker.close();
       await meta.close();
@@ -177,133 +162,74 @@ function reloaderOf(old: LoadedConfig, load: () => LoadedConfig, apply: (config:
   return reloader;
 }
 
-const PASSWORDS = /^mqtt\.auth\.(users|password_file)$/;
-const PER_USER = /^mqtt\.auth\.(users|anonymous|client_ids)$/;
-const CLAIMS = /\.claims$/;
-const LOGINS = /(users|password_file|key_file|jwks_url|auth\.http\.url|plugins)$/;
-/** These can only deny more. */
-const RESTRICTIONS = /(bind|anonymous|client_ids|share_rules|min_version|ciphers)$|acl\.http\./;
+const ACCESS = /^mqtt\.(auth|acl)\./;
 
-/** The settings of the first file, and those of its first edit. Random ones would seldom meet the special cases. */
+/** The settings of the first file, and those of its edits. Random ones would seldom change a method that is in use. */
 const OPENINGS: readonly (readonly [first: RegExp, edited: RegExp])[] = [
   [/^/, /^/],
-  [/^/, /^/],
-  [/^/, RESTRICTIONS],
-  [/acl\.|anonymous/, PASSWORDS],
-  [/auth\.users|key_file|default/, PER_USER],
-  [/key_file|auth\.http\.url/, CLAIMS],
+  [/^/, ACCESS],
+  [/acl\.|anonymous/, /users|password_file|key_file|auth\.http\.url/],
+  [/auth\.users|key_file|default/, /auth\.(users|anonymous|client_ids|order|jwt)/],
+  [/key_file|auth\.http\.url/, /claim|acl_field/],
+  [/certificate|psk/, ACCESS],
 ];
 
-/** Returns the rules as the only list. The broker accepts claims that no login supplies only beside previous rules. */
-const alone = (list: Rules): Rules => ({
-  ...list,
-  previous: { rules: [], default: 'deny', users: [], sentNamesOn: [], pending: [], granted: [] },
-});
-
-/** Says which of the special cases apply to a client, from the files alone. */
-function casesOf(before: File, after: File, who: Client, username: string | undefined) {
-  const changed = Object.keys({ ...before, ...after }).filter(
-    (key) => !/acl\.(rules|default)/.test(key) && JSON.stringify(before[key]) !== JSON.stringify(after[key]),
-  );
-  const only = (keys: RegExp): boolean => changed.every((key) => keys.test(key));
-  const has = (file: File, keys: RegExp): boolean => Object.keys(file).some((key) => keys.test(key));
-  const isConcerned = changed.some((key) => Object(before[key])[username ?? ''] !== Object(after[key])[username ?? '']);
-  const sendsName = username === undefined && who.username !== undefined;
-  return {
-    awaitsPasswords:
-      sendsName && has(after, /users|password_file/) && changed.some((key) => /users|password_file|order/.test(key)),
-    isFirstPasswordLogin: only(PASSWORDS) && !has(before, LOGINS) && !has(before, /order/),
-    isUnconcerned: only(PER_USER) && username !== undefined && !isConcerned && !has(before, /auth\.http\.url|plugins/),
-    addsClaims: only(CLAIMS) && !has(before, CLAIMS),
-    liftsNothing: only(RESTRICTIONS),
-  };
-}
+const hasUsers = (file: File): boolean => (file['mqtt.auth.users'] ?? file['mqtt.auth.password_file']) !== undefined;
+const isSameIn = (one: File, other: File, keys: RegExp): boolean =>
+  Object.keys({ ...one, ...other }).every((key) => !keys.test(key) || isDeepStrictEqual(one[key], other[key]));
 
 /** Describes the first broken promise. */
 async function check(seed: number): Promise<string | undefined> {
   const prng = createPrng(seed);
   const [first, edited] = prng.pick(OPENINGS);
   await using running = await startWith(() => edit(prng, {}, 8, first));
-  // It has the running logins, and shows what one list of rules decides.
-  await using twin = await start(running.loaded);
   const clients = [
     ...new Set([prng.pick(CLIENTS.filter(({ password }) => password)), prng.pick(CLIENTS), prng.pick(CLIENTS)]),
   ];
-  const askAll = async (broker: typeof twin): Promise<Answers[]> => {
+  const askAll = async (broker: Pick<typeof running, 'ask'>): Promise<Answers[]> => {
     const all = [];
     for (const client of clients) all.push(await broker.ask(client));
     return all;
   };
   let { file, loaded } = running;
-  let effective = loaded.config;
-  const reloader = reloaderOf(
-    loaded,
-    () => loaded,
-    (config) => {
-      effective = config;
-      return running.enforce(enforcedRules(config), config);
-    },
-  );
-  const under = (rules: Rules) => twin.enforce(alone(rules), effective).then(() => askAll(twin));
-  let inFull = enforcedRules(effective);
-  let last: Answers[] = [];
+  const reloader = reloaderOf(loaded, () => loaded, running.enforce);
   const history = [JSON.stringify(file)];
   for (let step = 0, steps = prng.between(1, 3); step < steps; step++) {
     await using restarted = await startWith(() => {
-      if (step === 0) return edit(prng, file, 3, edited);
-      const next = edit(prng, prng.chance(0.2) ? running.file : file, 2, prng.pick([/^/, PER_USER, RESTRICTIONS]));
-      return prng.chance(0.4) ? { ...next, 'mqtt.acl.rules': file['mqtt.acl.rules'] } : next;
+      const next = edit(prng, file, 3, edited);
+      // A new broker does not know that there were users, and would admit anonymous clients.
+      return hasUsers(file) && !hasUsers(next) ? edit(prng, file, 0) : next;
     });
-    ({ file, loaded } = restarted);
-    const isConfirmed = prng.chance(0.6);
-    history.push(`${isConfirmed ? '' : 'un'}confirmed ${JSON.stringify(file)}`);
+    loaded = restarted.loaded;
+    const isConfirmed = prng.chance(0.7);
+    history.push(`${isConfirmed ? '' : 'un'}confirmed ${JSON.stringify(restarted.file)}`);
+    const before = await askAll(running);
     const connected = await Promise.all(clients.map(running.connect));
-    const isHeld = (await reloader.reload('test', { isConfirmed })).unconfirmed.length > 0;
-    const rules = { ...enforcedRules(loaded.config), ...(isHeld && { default: enforcedRules(effective).default }) };
-    const [ofOld, ofRules, ofNext, ofNow] = [
-      await under(inFull),
-      await under(rules),
-      await askAll(restarted),
-      await askAll(running),
-    ];
+    const refusal = await reloader.reload('test', { isConfirmed }).then(
+      () => undefined,
+      (error: unknown) => error,
+    );
+    const [old, next] = [completed(file), completed(restarted.file)];
+    const hasSameListeners = isSameIn(old, next, /^mqtt\.(listeners|plugins)/);
+    const isUnchanged = refusal !== undefined || isSameIn(old, next, ACCESS);
+    const [now, expected] = [await askAll(running), isUnchanged ? before : await askAll(restarted)];
     for (const [index, who] of clients.entries()) {
-      const now = at(ofNow, index);
-      const earlier = await running.ask(who, connected[index]);
-      const cases = casesOf(completed(running.file), completed(file), who, now.username);
-      const readsAll = [ofOld, ofNow].every((one) => one[index]?.allowed.includes('subscribe to #'));
-      for (const request of REQUESTS) {
-        const [was, byRules, will, is, had] = [ofOld, ofRules, ofNext, ofNow, last].map((one) =>
-          one[index]?.allowed.includes(request),
-        );
-        const isDeferred = now.deferred.includes(request);
-        const isOwed = will && (was || (had && byRules));
-        const promises = {
-          'granted, although both files deny it': is && !was && !will,
-          'granted, although the new rules deny it':
-            is && !byRules && !(cases.awaitsPasswords && (await twin.allowsName(who, request))),
-          'denied, although both lists allow it':
-            !is && was && byRules && !cases.awaitsPasswords && !(isDeferred && request.endsWith('#')),
-          'refused for good, although both files allow it': !is && !isDeferred && isOwed,
-          'skipped by a wider subscription': readsAll && !is && isOwed && /^subscribe to \w+\/\w$/.test(request),
-          'disconnected, although nothing can lift the denial': isDeferred && cases.liftsNothing && step === 0,
-          'an outage for the first password login': cases.isFirstPasswordLogin && !is && was && will && step === 0,
-          'a grant waits for other users': cases.isUnconcerned && !isHeld && will && !is,
-          'a new claim waits': cases.addsClaims && step === 0 && !isHeld && will !== is,
-          'granted only to an earlier login': !is && earlier.allowed.includes(request),
-          'refused to an earlier login for good': is && ![...earlier.allowed, ...earlier.deferred].includes(request),
-          'an earlier login is disconnected twice': earlier.deferred.length > now.deferred.length + 1,
-        };
-        const [broken] = Object.entries(promises).find(([, isBroken]) => isBroken) ?? [];
-        if (broken) return [`${broken}: ${request}, for ${JSON.stringify(who)}`, ...history].join('\n');
-      }
+      const earlier = connected[index] && (await running.ask(who, connected[index]));
+      const promises = {
+        'refused without a reason':
+          refusal && (!(refusal instanceof AccessChangeRefused) || (isConfirmed && hasSameListeners)),
+        'a new login differs from the file in effect': !isDeepStrictEqual(now[index], expected[index]),
+        'an earlier login differs from a new one':
+          earlier && !earlier.isClosed && !isDeepStrictEqual(earlier, now[index]),
+        'disconnected, although no login has changed':
+          earlier?.isClosed && (refusal || isSameIn(old, next, /^mqtt\.auth\./)),
+      };
+      const [broken] = Object.entries(promises).find(([, isBroken]) => isBroken) ?? [];
+      const seen = JSON.stringify({ who, earlier, now: now[index], expected: expected[index] });
+      if (broken) return [`${broken}: ${refusal ?? ''} ${seen}`, ...history].join('\n');
     }
-    last = ofNow;
-    if (effective.interimRules === undefined) inFull = rules;
-    if (isHeld || prng.chance(0.5)) continue;
-    const mistake = edit(prng, file, 0);
-    for (loaded of [load(mistake), restarted.loaded]) await reloader.reload('test', { isConfirmed });
-    history.push(`the corrected mistake ${JSON.stringify(mistake['mqtt.acl.rules'])}`);
-    if (!isDeepStrictEqual(await askAll(running), last)) return ['a mistake has left a trace', ...history].join('\n');
+    if (refusal === undefined && !hasSameListeners) break;
+    if (refusal === undefined) file = restarted.file;
   }
   return undefined;
 }
@@ -324,10 +250,9 @@ it('draws every setting of the logins, the rules, the listeners and the plug-ins
   expect(keys.filter((key) => /^mqtt\.(auth|acl|listeners|plugins)\b/.test(key) && !isDrawn(key))).toEqual([]);
 });
 
-/** Few seeds need a provisional denial. The default range has some for a pending login and for an added claim. */
-const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 240);
+const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 30) }, (_, index) => FIRST_SEED + index);
 
-it.each(SEEDS)('a reload is safe in every state, with seed %i', async (seed) => {
+it.each(SEEDS)('a reload equals a start with the file, or changes nothing, with seed %i', async (seed) => {
   expect(await check(seed)).toBeUndefined();
 });

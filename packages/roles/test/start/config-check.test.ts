@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from '@jest/globals';
 import { type LoadedConfig, loadConfig } from '@robustmq/node-runtime';
-import { checkConfig } from '../../src/start/configuration/config-check.js';
+import { checkConfig } from '../../src/config-check/config-check.js';
 import { metaHint } from '../../src/start/meta/meta-role.js';
 
 const app = { name: 'robust-server', version: '0.0.0' };

@@ -8,7 +8,7 @@ import { resolveEngineOptions } from '@robustmq/mqtt-broker/internal';
 import { type LoadedConfig, loadConfig, readEnvironment } from '@robustmq/node-runtime';
 import { storedTextInCurrentForm } from '@robustmq/node-runtime/internal';
 import fc from 'fast-check';
-import { configuredQueues, effectiveStreams } from '../../src/start/configuration/queues-and-streams.js';
+import { configuredQueues, effectiveStreams } from '../../src/settings/options/queues-and-streams.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-tables-'));
 afterAll(() => rmSync(directory, { recursive: true }));

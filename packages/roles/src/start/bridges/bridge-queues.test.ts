@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { BridgeMetadataStore } from '../../node/bridge-metadata-store.js';
+import { BridgeMetadataStore } from '../../settings/bridge-metadata-store.js';
 import { closeUnusedQueues } from './bridge-queues.js';
 
 const ERP = new Map([['erp', 'eligible']] as const);

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { firstOffsetAt } from '@robustmq/journal-engine/client';
 import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
-import { type ListenerOptions, MqttError } from '@robustmq/mqtt-broker';
+import { MqttError } from '@robustmq/mqtt-broker';
 import { DeletionStore, type RunningBroker } from '@robustmq/mqtt-broker/internal';
 import {
   advertisedGrpcAddress,
@@ -16,38 +16,13 @@ import {
 import { GroupForwarder } from '@robustmq/node-runtime/rpc-nodes';
 import type { BrokerInstance } from '../../node/broker-instance.js';
 import type { Node } from '../../node/node.js';
-import { readRestoreRecord } from '../../node/restore-record.js';
-import { tlsOf } from './listener-options.js';
-
-type KafkaListener = Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }> & { readonly name: string };
-
-/** Returns the listeners that are not off. Each is named after its table in the configuration. */
-export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[] {
-  const listeners: KafkaListener[] = [];
-  const { tls } = kafka;
-  const proxyOf = (table: typeof kafka | typeof tls) => ({
-    proxyProtocol: table.proxy_protocol,
-    proxyCertificates: table.proxy_certificates,
-  });
-  if (kafka.bind !== 'off') listeners.push({ name: 'kafka', kind: 'tcp', ...kafka.bind, ...proxyOf(kafka) });
-  if (tls.bind !== 'off')
-    listeners.push({ name: 'kafka.tls', kind: 'tls', ...tls.bind, ...proxyOf(tls), tls: tlsOf(tls) });
-  return listeners;
-}
+import { readRestoreRecord } from '../../recovery/restore-record.js';
+import { kafkaWarnings } from '../../reload/validate-settings.js';
+import { type KafkaListener, kafkaListeners } from '../../settings/options/listener-options.js';
 
 /** Returns the configured partition counts by stream name. */
 const kafkaPartitions = ({ kafka }: Pick<Config, 'kafka'>): ReadonlyMap<string, number> =>
   new Map(Object.entries(kafka.topics).map(([name, { partitions }]) => [name, partitions]));
-
-/** Warns about a listener or a partition count that has no effect. */
-export function kafkaWarnings(config: Config): string[] {
-  const streams = Object.keys(config.streams);
-  if (streams.length === 0 && kafkaListeners(config).length > 0)
-    return ['Kafka consumers see no topic without a stream: add one, such as streams.sensors.filter = "sensors/#"'];
-  return [...kafkaPartitions(config).keys()]
-    .filter((name) => !streams.includes(name))
-    .map((name) => `kafka.topics names ${name}, which is not a stream`);
-}
 
 /** The lease of this node's entry in the list of nodes that serve Kafka. */
 const LEASE_MS = 10_000;

@@ -8,7 +8,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { MemoryMonitor } from '../../memory/memory-monitor.js';
 import type { BrokerInstance } from '../../node/broker-instance.js';
-import { processCount, thisMachine } from './choose-process-count.js';
+import { processCount, thisMachine } from '../../settings/options/choose-process-count.js';
 
 /** Returns undefined for a single-process server, without loading the multi-process code. Errors: CONFIG_INVALID. */
 export async function startListenerProcesses(

@@ -6,7 +6,7 @@ import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { StorageError } from '@robustmq/storage-adapter';
 import { S3ObjectStore } from '@robustmq/storage-adapter/external';
 import type { Node } from '../../node/node.js';
-import { readTierPrefix } from '../../node/restore-record.js';
+import { readTierPrefix } from '../../recovery/restore-record.js';
 import { withSetting } from './open-storages.js';
 
 /** How long startup waits for the object store. A healthy store responds within a second. */

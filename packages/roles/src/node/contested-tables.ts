@@ -3,9 +3,8 @@
 
 import type { Config } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Node } from '../../node/node.js';
-import type { SettingsRecord } from '../../node-state/settings-record.js';
-import { describeSettings, differingKeys } from '../../settings/compare-settings.js';
+import type { SettingsRecord } from '../node-state/settings-record.js';
+import { describeSettings, differingKeys } from '../settings/compare-settings.js';
 import {
   contestedKeys,
   deferrableTables,
@@ -14,9 +13,10 @@ import {
   keptAtStart,
   ofBridgesAndQueues,
   tableOf,
-} from '../../settings/contested-settings.js';
-import type { OtherBrokers } from '../../settings/other-brokers.js';
-import type { EffectiveSettings } from '../../settings/setting-agreement.js';
+} from '../settings/contested-settings.js';
+import type { OtherBrokers } from '../settings/other-brokers.js';
+import type { EffectiveSettings } from '../settings/setting-agreement.js';
+import type { Node } from './node.js';
 
 /**
  * Writes this broker's values for the `settled` settings, in which the brokers agree again. Keeps the stored values of

@@ -2,15 +2,19 @@
 // decides which findings are fatal (DESIGN.md).
 
 import { findOptionProblems, type OptionProblem } from '@robustmq/mqtt-broker/internal';
-import { type LoadedConfig, otherStorages } from '@robustmq/node-runtime';
+import { type Config, type LoadedConfig, otherStorages } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nullLogger } from '@robustmq/stdx/logger';
-import type { Node } from '../../node/node.js';
-import type { Finding } from '../../settings/findings.js';
-import { checkBridges } from '../bridges/bridge-role.js';
-import { kafkaListeners, kafkaWarnings } from '../listeners/kafka-role.js';
-import { brokerOptions, connectionLimit, missingAudience } from './broker-options.js';
-import { bridgeWarnings, warningLogger } from './configuration-warnings.js';
+import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import type { Finding } from '../settings/findings.js';
+import {
+  type BrokerSettings,
+  brokerOptions,
+  connectionLimit,
+  missingAudience,
+} from '../settings/options/broker-options.js';
+import { kafkaListeners } from '../settings/options/listener-options.js';
+import { bridgeWarnings, checkBridges } from './bridge-checks.js';
 
 /** The setting behind each broker option that can have a problem. */
 const SETTING_OF: Readonly<Record<OptionProblem['option'], string | undefined>> = {
@@ -32,7 +36,7 @@ const SETTING_OF: Readonly<Record<OptionProblem['option'], string | undefined>> 
  * those bridges are checked.
  */
 export async function validateSettings(
-  { app, clock }: Pick<Node, 'app' | 'clock'>,
+  { app, clock }: { readonly app: BrokerSettings['app']; readonly clock: Clock },
   loaded: LoadedConfig,
   unrunnableBridges?: ReadonlyMap<string, string>,
 ): Promise<Finding[]> {
@@ -60,4 +64,23 @@ export async function validateSettings(
   const ofAudience = missingAudience(config.mqtt.auth);
   if (ofAudience !== undefined) warn(ofAudience);
   return findings;
+}
+
+/** Returns a logger that passes on warnings and errors as plain lines. */
+export function warningLogger(warn: (line: string) => unknown): Logger {
+  const say = (fields: object | string, message?: string): void => {
+    const details = typeof fields === 'string' ? fields : Object.values(fields).join(', ');
+    warn(message === undefined ? details : `${message} (${details})`);
+  };
+  return { ...nullLogger, warn: say, error: say };
+}
+
+/** Warns about a listener or a partition count that has no effect. */
+export function kafkaWarnings(config: Config): string[] {
+  const streams = Object.keys(config.streams);
+  if (streams.length === 0 && kafkaListeners(config).length > 0)
+    return ['Kafka consumers see no topic without a stream: add one, such as streams.sensors.filter = "sensors/#"'];
+  return Object.keys(config.kafka.topics)
+    .filter((name) => !streams.includes(name))
+    .map((name) => `kafka.topics names ${name}, which is not a stream`);
 }

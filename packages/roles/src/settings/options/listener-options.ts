@@ -1,8 +1,9 @@
 // Converts the settings of a listener to the broker's options.
 
 import type { ListenerOptions } from '@robustmq/mqtt-broker';
-import type { Config } from '@robustmq/node-runtime';
-import type { ListenerSettings } from '../../node/describe-listeners.js';
+import type { Config, enabledListeners } from '@robustmq/node-runtime';
+
+export type ListenerSettings = ReturnType<typeof enabledListeners>[number];
 
 export function listenerOptions(listener: ListenerSettings): ListenerOptions {
   const { name, bind, max_connections: connectionsMax } = listener;
@@ -43,4 +44,20 @@ export function tlsOf(
     clientCertificate: listener.client_certificate,
     minVersion: `TLSv${listener.min_version}`,
   };
+}
+
+export type KafkaListener = Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }> & { readonly name: string };
+
+/** Returns the listeners that are not off. Each is named after its table in the configuration. */
+export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[] {
+  const listeners: KafkaListener[] = [];
+  const { tls } = kafka;
+  const proxyOf = (table: typeof kafka | typeof tls) => ({
+    proxyProtocol: table.proxy_protocol,
+    proxyCertificates: table.proxy_certificates,
+  });
+  if (kafka.bind !== 'off') listeners.push({ name: 'kafka', kind: 'tcp', ...kafka.bind, ...proxyOf(kafka) });
+  if (tls.bind !== 'off')
+    listeners.push({ name: 'kafka.tls', kind: 'tls', ...tls.bind, ...proxyOf(tls), tls: tlsOf(tls) });
+  return listeners;
 }

@@ -6,7 +6,6 @@ import type { QueueOptions, StreamPolicy } from '@robustmq/mqtt-broker';
 import type { Config } from '@robustmq/node-runtime';
 import { quoteFilter } from '@robustmq/stdx/config-entry';
 import { milliseconds } from '@robustmq/stdx/duration';
-import { hasBridges } from '../bridges/bridge-role.js';
 
 const DEAD_LETTER_STREAM: StreamPolicy = {
   name: 'refused',
@@ -56,3 +55,5 @@ export function effectiveStreams(config: Config, hasQueues = false): readonly St
       : hasLimit && !filters.some((one) => one.startsWith('$refused/')); // the broker checks that such a stream is enough
   return needsDeadLetterStream ? [...streams, DEAD_LETTER_STREAM] : streams;
 }
+
+export const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;

@@ -1,9 +1,8 @@
 // Describes the result of a reload, and the problems that it leaves. Pure.
 
-import { isDeepStrictEqual } from 'node:util';
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { MessageShardControl } from '@robustmq/mqtt-broker/internal';
-import { type CheckResult, type Config, type LoadedConfig, overriddenSettings } from '@robustmq/node-runtime';
+import { type CheckResult, type LoadedConfig, overriddenSettings } from '@robustmq/node-runtime';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { isError } from '../settings/findings.js';
 import { OVERRIDE_ADVICE, type ReloadPlan } from '../settings/node-settings.js';
@@ -34,39 +33,10 @@ export interface ChangingBroker {
   readonly publisherShards: Pick<MessageShardControl, 'status'>;
 }
 
-/** Says which part of the access rules applies, which part waits, and who may be disconnected meanwhile. */
-export function describeInterimRules({ interimRules: interim, mqtt: { acl } }: Config): string[] {
-  if (interim === undefined) return [];
-  const { users, unconfirmedDefault, sentNamesOn, pending, granted } = interim.previous;
-  const equals = (other: Pick<typeof interim, 'rules' | 'default'>): boolean =>
-    isDeepStrictEqual([interim.rules, interim.default], [other.rules, other.default]);
-  if (equals(interim.previous)) return [];
-  const limited = users === 'all' ? '' : ` for ${users.map((name) => name || 'anonymous clients').join(', ')}`;
-  const doubts = pending.filter((input) => input !== 'sentNames');
-  const waitsAgain = granted.length > (users === 'all' ? 0 : 1);
-  const who =
-    waitsAgain || doubts.some((input) => input !== 'anonymous' && input !== 'tlsAnonymous')
-      ? 'a client'
-      : 'an anonymous client';
-  return [
-    equals(acl) || users.length === 0
-      ? 'the new access rules apply at once'
-      : `the denials of the new access rules apply at once, but their grants${limited} await the restart`,
-    unconfirmedDefault !== undefined && 'the previous mqtt.acl.default opens no further topic until the confirmation',
-    sentNamesOn.length > 0 &&
-      'unless users are stored, names are not verified until the restart: the new rules judge a client without a verified name by the name that it sends. One that sends none is disconnected if its persistent session needs a name',
-    (waitsAgain || doubts.length > 0) &&
-      `${who} that loses a permission which the restart may give back is disconnected until then, and keeps its session`,
-  ].filter((part) => part !== false);
-}
-
-/**
- * Describes what awaits a restart or a confirmation, and why a restart would fail. The latter is omitted if a file
- * failed to reload, because that failure is already reported.
- */
-export function describeRestart({ effective, findings }: ReloadPlan, failures: readonly string[]): string[] {
+/** Says why a restart would fail, unless a file failed to reload, because that failure is already reported. */
+export function describeRestart({ findings }: ReloadPlan, failures: readonly string[]): string[] {
   const error = failures.length === 0 ? findings.find(isError) : undefined;
-  return [...describeInterimRules(effective.config), ...(error ? [`a restart would fail: ${error.message}`] : [])];
+  return error ? [`a restart would fail: ${error.message}`] : [];
 }
 
 export function checkReload(files: readonly FileStatus[], refusal: string | undefined): CheckResult {

@@ -4,22 +4,18 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import { limitedSignal } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Reloadable } from '../../node/config-reload.js';
 import type { Node } from '../../node/node.js';
+import type { Reloadable } from '../../reload/reloader.js';
 import {
   type AccessSettings,
   assertKeepsRules,
+  pluginsAuthorize,
   readRulesRecord,
   rulesRecordOf,
   writeRulesRecord,
 } from '../../settings/vanished-rules.js';
 
 const WRITE_MS_MAX = 5_000;
-const AUTHORIZERS = ['authorizePublish', 'authorizeSubscribe', 'authorizeForward'] as const;
-
-export const pluginsAuthorize = ({ config }: Pick<Node, 'config'>, broker: RunningBroker): boolean =>
-  config.mqtt.plugins.length > 0 && AUTHORIZERS.some((name) => broker.aedes.hasHandler(name));
-
 /**
  * Call it before the broker applies a setting, because a missing file also shortens the retention. Call the result once
  * the plug-ins have started. Errors of both: CONFIG_INVALID, MetaError.
@@ -41,7 +37,7 @@ export async function guardRules(
       .finally(end);
   };
   return async (broker) => {
-    const plugins = { pluginsAuthorize: pluginsAuthorize(node, broker) };
+    const plugins = { pluginsAuthorize: pluginsAuthorize(node.config, broker) };
     await assertKeepsRules(before, { ...starting, ...plugins }, meta);
     await write({ ...starting, ...plugins });
     // A reload does not wait for the metadata, so that a new rule also applies in a partition.

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { createLogger, loadConfig } from '@robustmq/node-runtime';
-import { Reloader } from './config-reload.js';
+import { Reloader } from './reloader.js';
 
 it('a stream change that waits for other nodes is reported as pending, not as applied', async () => {
   const loaded = loadConfig({});

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { Config } from '@robustmq/node-runtime';
-import { bridgeWarnings } from './configuration-warnings.js';
+import { bridgeWarnings } from './bridge-checks.js';
 
 it.each(['secret\n', 'secret\r\nx: y', 'secret\0', 'secret €'])(
   'warns of the header value %j, without printing it',

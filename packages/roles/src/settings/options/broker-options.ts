@@ -4,20 +4,25 @@ import type { BrokerOptions } from '@robustmq/mqtt-broker';
 import { optionsFromSettings } from '@robustmq/mqtt-broker/internal';
 import { type Config, checkFileDescriptors, enabledListeners, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Node } from '../../node/node.js';
 import { suggestedCommand } from '../../terminal/format-shell-command.js';
-import { processCount, thisMachine } from '../listeners/choose-process-count.js';
-import { listenerOptions } from '../listeners/listener-options.js';
+import { processCount, thisMachine } from './choose-process-count.js';
 import { configuredQuotas } from './configured-quotas.js';
+import { listenerOptions } from './listener-options.js';
 import { configuredQueues, effectiveStreams } from './queues-and-streams.js';
 
-export function brokerOptions(node: Pick<Node, 'app' | 'config' | 'loaded'>, hasQueues = false): BrokerOptions {
+export interface BrokerSettings {
+  readonly app: { readonly name: string; readonly version: string };
+  readonly loaded: LoadedConfig;
+  readonly config: Config;
+}
+
+export function brokerOptions(node: BrokerSettings, hasQueues = false): BrokerOptions {
   const { mqtt } = node.config;
-  const { auth, topics } = mqtt;
+  const { topics } = mqtt;
   const { limits, engine, ...others } = optionsFromSettings(node.config, node.loaded.given);
   return {
     listeners: enabledListeners(mqtt.listeners).map(listenerOptions),
-    auth: { ...authOf(auth), acl: { ...aclOf(mqtt.acl), ...node.config.interimRules }, advice: adviceOf(node) },
+    auth: { ...accessOptions(node.config), advice: adviceOf(node) },
     rewrite: topics.rewrite,
     autoSubscribe: topics.auto_subscribe,
     singleIdentifierClients: topics.single_identifier_clients,
@@ -50,6 +55,8 @@ export const missingAudience = ({ jwt }: Pick<Config['mqtt']['auth'], 'jwt'>): s
   jwt.jwks_url !== undefined && jwt.audience === undefined
     ? 'mqtt.auth.jwt.jwks_url needs mqtt.auth.jwt.audience, because the issuer also signs tokens for other services. No token is accepted until you set it to the aud claim of the tokens for this broker. If they have none, name another claim in audience_claim'
     : undefined;
+
+export const accessOptions = ({ mqtt }: Config) => ({ ...authOf(mqtt.auth), acl: aclOf(mqtt.acl) });
 
 function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): NonNullable<BrokerOptions['auth']> {
   const { jwt, http, certificate_username: certificate } = auth;
@@ -93,10 +100,10 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
 }
 
 /** The advice that is logged when a client is refused. */
-const adviceOf = (node: Pick<Node, 'app' | 'loaded'>) => ({
+const adviceOf = (node: BrokerSettings) => ({
   addUser: suggestedCommand(node, 'users add NAME'),
   allowAnonymous: 'restart the server with --set mqtt.auth.anonymous=everywhere added',
-  allowLocal: 'set mqtt.auth.anonymous = "loopback", and restart the server',
+  allowLocal: 'set mqtt.auth.anonymous = "loopback", and reload the configuration',
 });
 
 function aclOf({
