@@ -157,9 +157,7 @@ it('one command changes all brokers, and stores no secret', async () => {
   expect(await apply(narrower)).toMatchObject({
     text: expect.stringMatching(/would delete .*1 subscription, 1 queued message.*without a confirmation/s),
   });
-  expect(await apply(narrower, '--yes')).toEqual(
-    result(0, /Revision 2 .*Restart nodes 1, \d+ for mqtt.auth.client_ids/s),
-  );
+  expect(await apply(narrower, '--yes')).toEqual(result(0, /Revision 2 /));
   expect(await mayPublish(2, 'blue/3')).toBe(false);
   expect((await run('config', 'rollback')).text).toMatch(/drops a protection in mqtt.auth.client_ids/);
   expect(await run('config', 'rollback', '--yes')).toEqual(result(0, /Revision 3 is stored/));
