@@ -88,6 +88,16 @@ it('adds a claim with its rules and quota after a confirmation, which SIGHUP can
   expect([await readable(), Object.keys(server.node.config.quotas)]).toEqual([['acme/in'], ['tenants']]);
 });
 
+it('counts what narrower rules delete, also if the password of the user changes with them', async () => {
+  const users = async (password: string) => ({ 'mqtt.auth.users': { ann: await hashPassword(password) } });
+  await using server = await ConfiguredServer.start({ ...(await users('secret')), ...rules('allow all a') });
+  const device = server.open();
+  await device.connect({ username: 'ann', password: 'secret', ...SESSION });
+  await device.subscribe('a', { qos: 1 });
+  const file = { ...(await users('other')), ...rules('allow all b') };
+  expect(await server.apply(file, '')).toEqual(result('NOT_SAFE', /deletes data; clients lose permissions/));
+});
+
 it('counts the sessions that another source of user names would lock, and names the remedy', async () => {
   await using server = await ConfiguredServer.start(services.jwt);
   const device = server.open();
@@ -104,7 +114,11 @@ it('counts the sessions that another source of user names would lock, and names 
 
 it.each([
   ['an unreadable password file', { 'mqtt.auth.password_file': '/missing/passwords' }, /missing\/passwords/],
-  ['an edited listener', { 'mqtt.listeners.tcp.auth.anonymous': 'nowhere' }, /listeners.tcp.auth.anonymous awaits a restart/],
+  [
+    'an edited listener',
+    { 'mqtt.listeners.tcp.auth.anonymous': 'nowhere' },
+    /listeners.tcp.auth.anonymous awaits a restart/,
+  ],
   ['a new plug-in', { 'mqtt.plugins': ['/plugin.mjs'] }, /mqtt.plugins awaits a restart/],
 ])('refuses new rules beside %s', async (_, edit, reason) => {
   await using server = await ConfiguredServer.start(rules('allow all old'));
@@ -123,7 +137,9 @@ it('a refused reload still reads the password file, and `config apply` is refuse
   const edited = { ...file, 'mqtt.listeners.tcp.auth.anonymous': 'nowhere' };
   server.write(edited);
   expect(await server.run('reload')).toEqual(result(0, /restart required: mqtt.listeners.tcp.auth.anonymous/));
-  expect(await server.apply({ ...file, ...rules('allow all #') })).toEqual(result('CONFIG_INVALID', /awaits a restart/));
+  expect(await server.apply({ ...file, ...rules('allow all #') })).toEqual(
+    result('CONFIG_INVALID', /awaits a restart/),
+  );
   writeFileSync(passwords, `bob:${await hashPassword('secret')}\n`);
   server.write({ ...edited, ...rules('allow all #') });
   expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /awaits a restart/));

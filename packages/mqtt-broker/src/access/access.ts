@@ -247,7 +247,8 @@ export class Access implements Authorizer {
 
   /**
    * Disconnects the clients whose login may change, and then replaces the logins and the rules in one synchronous step,
-   * which ends with `onApplied`. So no old login meets the new rules, and no new login meets the old ones.
+   * so that no old login meets the new rules, and no new login the old ones. `onApplied` precedes the check of the
+   * subscriptions, which must know how the other brokers now differ.
    */
   async apply(
     next: ProposedAccess,
@@ -264,16 +265,16 @@ export class Access implements Authorizer {
     }
     if (this.#isClosed) return;
     closeLogins(this.#logins, next.logins);
-    this.#activate(next.logins);
     onApplied?.();
-    await this.#reloadFiles();
+    this.#activate(next.logins);
+    await this.reloadFiles();
   }
 
   /** Replaces the configured rules at once. Errors: INVALID_OPTION, in which case nothing has changed. */
   async setRules(rules: readonly string[]): Promise<void> {
     const { options } = this.#logins;
     this.#updateRules(new Map([[undefined, rules.map(configuredRuleParser(options))]]));
-    await this.#reloadFiles();
+    await this.reloadFiles();
   }
 
   close(): void {
@@ -282,7 +283,7 @@ export class Access implements Authorizer {
     if (this.#logins !== undefined) closeLogins(this.#logins);
   }
 
-  async #reloadFiles(): Promise<void> {
+  async reloadFiles(): Promise<void> {
     await this.#warnings.refreshed;
     for (const { file } of this.#logins.opened.values()) await file?.reload();
   }

@@ -115,7 +115,7 @@ export class AccessQueries {
     const { permissions: before } = this.#connections.deps;
     using next = auth && (await this.#access.propose({ ...auth, acl: { ...auth.acl, rules } }));
     const { acl, changed } = next ?? this.#access.rulesWith(name, rules);
-    const logins = next && { isStale: next.change.isStale, stamps: next.stamps };
+    const logins = next && { isUnpredictable: next.change.isUnpredictable, stamps: next.stamps };
     return await use(before && { before, after: before.under(acl, logins), changed });
   }
 

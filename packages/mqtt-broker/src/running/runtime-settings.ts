@@ -104,6 +104,12 @@ export class RuntimeSettings {
     for (const listener of this.#listeners.all) await listener.renew?.();
   }
 
+  /** Rereads the password, key and TLS files, and changes no setting. */
+  async reloadFiles(): Promise<void> {
+    await this.#access.reloadFiles();
+    for (const listener of this.#listeners.all) await listener.renew?.();
+  }
+
   #resolveQuotas(given: QuotaReconfiguration['quotas'], auth = this.#access.logins.options): readonly Quota[] {
     return resolveQuotas(given, claimNames(auth));
   }

@@ -3,12 +3,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from '@jest/globals';
+import { afterAll, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { until } from '@robustmq/stdx/internal/waits';
 import { SignJWT } from 'jose';
 import type { AuthOptions } from '../../src/access/auth-options.js';
 import { AccessStore, hashPassword } from '../../src/index.js';
+import { TimeSlicedQueue } from '../../src/limits/time-sliced-queue.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 import type { ConnectFields } from '../../src/testing/test-client.js';
 import { serve } from '../support/http-service.js';
@@ -140,6 +141,49 @@ it.each(['a/in', '+/in', '$share/g/a/in'])(
     expect(await received(test, await withToken(test, persistent('device')))).toEqual(['a/in']);
   },
 );
+
+it('a session keeps its queue if busy storage delays the end of its connection', async () => {
+  await using test = await startWithDevice('$share/g/a/in');
+  await publish(test.office, 'a/in');
+  const congested = jest.spyOn(TimeSlicedQueue.prototype, 'isCongested', 'get').mockReturnValue(true);
+  await reload(test, BY_TENANT);
+  congested.mockRestore();
+  await test.advance('1s');
+  expect(await received(test, await withToken(test, persistent('device')))).toEqual(['a/in']);
+});
+
+it('a session keeps its queue if its client is reconnecting with the old login during the reload', async () => {
+  await using test = await startWithDevice();
+  test.device.disconnect();
+  await test.idle();
+  await publish(test.office, 'a/in');
+  const transact = test.meta.transact.bind(test.meta);
+  const writes: (() => void)[] = [];
+  const held = jest
+    .spyOn(test.meta, 'transact')
+    .mockImplementation((...args) =>
+      new Promise<void>((resolve) => writes.push(resolve)).then(() => transact(...args)),
+    );
+  const reconnecting = withToken(test, persistent('device')).catch(() => 'closed');
+  await until(() => writes.length > 0);
+  await reload(test, BY_TENANT);
+  held.mockRestore();
+  for (const write of writes) write();
+  expect(await reconnecting).toBe('closed');
+  await test.idle();
+  expect(await received(test, await withToken(test, persistent('device')))).toEqual(['a/in']);
+});
+
+it('new rules delete nothing that the rules of another broker allow', async () => {
+  await using test = await startWithDevice();
+  const rules = [OFFICE];
+  const differences = { rules: [{ ...OPEN.acl, default: 'deny' as const }], hasOthers: false };
+  const onAuthApplied = () => test.running.setAccessDifferences(differences);
+  await test.running.reconfigure({ rules, auth: { ...OPEN, acl: { rules } }, onAuthApplied, limits: {} });
+  await publish(await withPassword(test, 'office'), 'a/in');
+  await reload(test, OPEN);
+  expect(await received(test, await withToken(test, persistent('device')))).toEqual(['a/in']);
+});
 
 it('rules that need another name keep the will and the delayed message', async () => {
   await using test = await startWithDevice();

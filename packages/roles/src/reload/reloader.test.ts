@@ -28,3 +28,19 @@ it('a stream change that waits for other nodes is reported as pending, not as ap
     say: `configuration reloaded; pending: streams (add logs): ${pending.reason}; it has no configuration file, because it was started without one`,
   });
 });
+
+it('a refused change of the access rules only rereads files, because applying would overwrite the queues of a peer', async () => {
+  const loaded = loadConfig({});
+  const calls: string[] = [];
+  const node = {
+    log: { ...createLogger({ log: loaded.config.log }), error: () => {} },
+    context: { onHangUp: () => {} },
+    health: { bind: () => {} },
+    reloadable: [{ apply: async () => void calls.push('apply'), renew: async () => void calls.push('renew') }],
+    settings: { effective: loaded, requested: loaded, own: loaded },
+    facts: {},
+  };
+  const reloader = new Reloader(node, () => loadConfig({ set: ['mqtt.acl.default=deny'] }));
+  await expect(reloader.reload('test')).rejects.toThrow('reload --yes');
+  expect(calls).toEqual(['renew']);
+});

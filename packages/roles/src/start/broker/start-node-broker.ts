@@ -66,7 +66,7 @@ export async function startNodeBroker(
     const isInJournal = node.config.storage.type === 'journal';
     const replicas = isInJournal ? cachedReplicaCounter(meta.client, clock) : async () => undefined;
     instance.serving = { ...serving, broker, startedMs: clock.wallTime(), replicas };
-    instance.reloadable.push({ files: () => broker.files });
+    instance.reloadable.push({ renew: () => broker.settings.reloadFiles(), files: () => broker.files });
     checks.bind('listeners', () => healthOf(broker, node, plan.options, serving.processes?.stats));
     checks.bind('quotas', () => reportQuotas(broker, node));
     checks.bind('retention', reportSizeLimit(node, broker, meta.client));

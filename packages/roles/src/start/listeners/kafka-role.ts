@@ -77,12 +77,10 @@ export async function startKafkaRole(
   instance.kafkaGroups = server.groups;
   for (const listener of server.listeners)
     instance.addresses.set(listener.kind === 'tls' ? 'kafka_tls' : 'kafka', formatAddress(listener));
-  instance.reloadable.push({
-    apply: async () => {
-      for (const { renew } of server.listeners) await renew?.();
-    },
-    files: () => server.listeners.flatMap(({ files }) => files ?? []),
-  });
+  const renew = async (): Promise<void> => {
+    for (const listener of server.listeners) await listener.renew?.();
+  };
+  instance.reloadable.push({ apply: renew, renew, files: () => server.listeners.flatMap(({ files }) => files ?? []) });
   return {
     [Symbol.asyncDispose]: async () => {
       instance.kafkaGroups = undefined;
