@@ -19,7 +19,14 @@ import { RuleWarningCache } from './acl-rule-warnings.js';
 import { type AuthOptions, claimNames } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { isReadOnly, whyBarred } from './barred-logins.js';
-import { hasConfiguredLogin, hasConfiguredUsers, type IsStale, LoginChange, LoginStamps } from './login-change.js';
+import {
+  hasConfiguredLogin,
+  hasConfiguredUsers,
+  type IsStale,
+  keepsAnonymous,
+  LoginChange,
+  LoginStamps,
+} from './login-change.js';
 import { warnOfUncheckedUsers } from './login-order.js';
 import { LoginQueue } from './login-queue.js';
 import { closeLogins, configuredRuleParser, type LoginDeps, type Logins, openLogins } from './logins.js';
@@ -289,7 +296,7 @@ export class Access implements Authorizer {
   }
 
   #activate(logins: Logins): void {
-    const { options, opened, standard, byListener, httpAuthorizer } = logins;
+    const { options, opened, httpAuthorizer } = logins;
     const hadOtherLogins =
       this.#logins !== undefined && !isDeepStrictEqual([...this.#logins.opened.keys()], [...opened.keys()]);
     warnOfUncheckedUsers(options, this.#deps.logger);
@@ -299,10 +306,7 @@ export class Access implements Authorizer {
     const lists = Array.from(opened.values(), ({ sources = [] }) => sources);
     this.#sources = lists.flat();
     // A new user bars a token with its name, and an anonymous client that has sent that name.
-    const admitsAnonymous = [standard, ...byListener.values()].some(
-      ({ anonymous = 'nowhere' }) => anonymous !== 'nowhere',
-    );
-    const concernsClients = options.jwt !== undefined || admitsAnonymous;
+    const concernsClients = options.jwt !== undefined || keepsAnonymous(logins);
     for (const sources of lists) for (const source of sources) this.#follow(source, sources, concernsClients);
     if (hasConfiguredUsers(logins)) this.#history.add('users');
     if (httpAuthorizer && !this.#hasAuthorizerMetrics)

@@ -219,6 +219,22 @@ it('a login under the new settings is judged by its own claims', async () => {
   expect(await received(test, office)).toEqual([]);
 });
 
+it.each([
+  ['sent no name', {}, []],
+  ['sent the name of a new user', { username: 'ann', password: 'secret' }, ['ann/will', 'ann/late']],
+])('while anonymous clients stay admitted, the first login and its rules judge one that %s', async (_, sent, kept) => {
+  await using test = await start({});
+  const device = await test.connect({ ...sent, ...willOn('ann/will') });
+  await publish(device, '$delayed/5/ann/late');
+  const reader = await test.connect();
+  await reader.subscribe('#');
+  const acl = { rules: ['allow subscribe #', 'allow all ${username}/#'] };
+  await reload(test, { anonymous: 'loopback', users: { ann: HASH }, acl });
+  if (kept.length === 0) device.disconnect({ reasonCode: 0x04 });
+  await test.advance('6s');
+  expect(await received(test, reader)).toEqual(kept);
+});
+
 it('a reload that cannot open a login changes nothing', async () => {
   await using test = await start(OPEN);
   const device = await withToken(test);
