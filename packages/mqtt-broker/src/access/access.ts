@@ -18,7 +18,7 @@ import type { RuleChanges } from './acl-rule-table.js';
 import { RuleWarningCache } from './acl-rule-warnings.js';
 import { type AuthOptions, claimNames } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
-import { isReadOnly, whyBarred } from './barred-logins.js';
+import { whyBarred } from './barred-logins.js';
 import {
   hasConfiguredLogin,
   hasConfiguredUsers,
@@ -35,6 +35,7 @@ import type { UserSource } from './password-authenticator.js';
 import { RevocationTracker } from './revocation-tracker.js';
 import { isThenable } from './safe-callbacks.js';
 import { StoredUserAuthenticator } from './stored-user-authenticator.js';
+import { isReadOnly } from './user-record.js';
 
 export interface AccessDeps {
   /** See StartBrokerDeps. */

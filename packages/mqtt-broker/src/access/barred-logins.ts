@@ -7,10 +7,7 @@ import { admitsAnonymous } from './authenticator.js';
 import type { ClientIdentity } from './authorizer.js';
 import { hashOn, type Logins, loginsOn } from './logins.js';
 import type { UserSource } from './password-authenticator.js';
-import type { UserRole } from './user-record.js';
-
-/** Such a role promises limited access, so its user must not get what a server without rules allows to all. */
-export const isReadOnly = (role: UserRole | undefined): boolean => role === 'view' || role === 'read';
+import { isReadOnly } from './user-record.js';
 
 interface CurrentAccess {
   readonly acl: Acl;

@@ -31,6 +31,9 @@ import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerif
 export const USER_ROLES = ['view', 'read', 'operate', 'admin'] as const;
 export type UserRole = (typeof USER_ROLES)[number];
 
+/** Such a role promises limited access, so its user must not get what a server without rules allows to all. */
+export const isReadOnly = (role: UserRole | undefined): boolean => role === 'view' || role === 'read';
+
 export interface UserRecord {
   /** Undefined if the hash is unparsable, in which case no password matches. */
   readonly hash: PasswordHash | undefined;

@@ -7,12 +7,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Finding } from '../settings/findings.js';
-import {
-  type BrokerSettings,
-  brokerOptions,
-  connectionLimit,
-  missingAudience,
-} from '../settings/options/broker-options.js';
+import { missingAudience } from '../settings/options/access-options.js';
+import { type BrokerSettings, brokerOptions, connectionLimit } from '../settings/options/broker-options.js';
 import { kafkaListeners } from '../settings/options/listener-options.js';
 import { bridgeWarnings, checkBridges } from './bridge-checks.js';
 

@@ -25,7 +25,8 @@ import { mockHttp } from '../../../mqtt-broker/test/support/mock-http.js';
 import { AccessChangeRefused } from '../../src/reload/access-change.js';
 import { interimSettings } from '../../src/reload/interim-settings.js';
 import { Reloader } from '../../src/reload/reloader.js';
-import { accessOptions, brokerOptions } from '../../src/settings/options/broker-options.js';
+import { accessOptions } from '../../src/settings/options/access-options.js';
+import { brokerOptions } from '../../src/settings/options/broker-options.js';
 import {
   CLIENTS,
   type Client,
