@@ -30,7 +30,10 @@ it('adding token logins disconnects none of 2,000 password devices on three node
   };
   const run = async (...args: string[]) => {
     const { code, stdout, stderr } = await runCommand([...args, '--data-path', cluster.pathOf(1)]);
-    expect({ code, text: stdout + stderr }).toMatchObject({ code: 0, text: expect.not.stringMatching(/restart node/i) });
+    expect({ code, text: stdout + stderr }).toMatchObject({
+      code: 0,
+      text: expect.not.stringMatching(/restart node/i),
+    });
   };
   const names = Array.from({ length: DEVICES }, (_, index) => `device-${index}`);
   const output = `${cluster.directory}/credentials.csv`;
@@ -46,7 +49,8 @@ it('adding token logins disconnects none of 2,000 password devices on three node
     device.on('close', () => seen.closed++).on('message', () => seen.messages++);
     await device.subscribeAsync('news', { qos: 1 });
   };
-  for (let first = 0; first < DEVICES; first += 100) await Promise.all(rows.slice(first, first + 100).map(connectDevice));
+  for (let first = 0; first < DEVICES; first += 100)
+    await Promise.all(rows.slice(first, first + 100).map(connectDevice));
 
   const jwt = `mqtt.auth.jwt = { key_file = "${await write('jwt.key', KEY)}", algorithms = ["HS256"] }\n`;
   await run('config', 'apply', await write('cluster.toml', jwt + rules('allow publish user=backend news')));
