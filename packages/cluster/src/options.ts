@@ -26,8 +26,8 @@ export interface ClusterBrokerOptions
    */
   readonly bind?: string | undefined;
   /**
-   * The host:port of the direct link between the brokers. If it is set, this broker uses that link instead of gRPC.
-   * Default: the host of `bind` and port 1229, or a free port if that one is in use. Setting: `mqtt.cluster.bind`.
+   * The host:port of the direct link between the brokers. Two brokers use that link instead of gRPC if both set it.
+   * Default: none. Setting: `mqtt.cluster.bind`.
    */
   readonly brokerBind?: string | undefined;
   /**

@@ -36,25 +36,25 @@ describe('advertised addresses', () => {
   const PEERS = ['meta.peers.1=host:7001', 'meta.peers.2=host:7002'];
   const addressesOf = (...set: string[]) => {
     const { config, warnings = [] } = load({ set: ['grpc.bind=0.0.0.0:1228', 'grpc.secret=0123456789abcdef', ...set] });
-    const addresses = [advertisedGrpcAddress(config, 1228), advertisedBrokerAddress(config, 1229)];
+    const addresses = [advertisedGrpcAddress(config, 1228), advertisedBrokerAddress(config, 7000)];
     return [...addresses.map(formatAddress), ...warnings];
   };
 
   it("come from the node's entry and the settings", () => {
-    const broker = 'mqtt.cluster.advertise=host:8001';
-    expect(addressesOf(...PEERS, broker)).toEqual(['host:7001', 'host:8001']);
+    const broker = ['mqtt.cluster.bind=0.0.0.0:7000', 'mqtt.cluster.advertise=host:8001'];
+    expect(addressesOf(...PEERS, ...broker)).toEqual(['host:7001', 'host:8001']);
     const unlisted = [...PEERS, 'node_id=4', 'grpc.advertise=other:7004'];
-    expect(addressesOf(...unlisted, 'roles=broker', broker)).toEqual(['other:7004', 'host:8001']);
-    expect(addressesOf(...unlisted, 'roles=journal')).toEqual(['other:7004', 'other:1229']);
+    expect(addressesOf(...unlisted, 'roles=broker', ...broker)).toEqual(['other:7004', 'host:8001']);
+    expect(addressesOf(...unlisted, 'roles=journal')).toEqual(['other:7004', 'other:7000']);
   });
 
   it('need only the gRPC port to be mapped', () => {
-    expect(addressesOf(...PEERS)).toEqual(['host:7001', 'host:1229']);
+    expect(addressesOf(...PEERS)).toEqual(['host:7001', 'host:7000']);
   });
 
   it('keep the bound port on another host than that of the entry, and on a single voter', () => {
-    expect(addressesOf(...PEERS, 'advertise_host=direct')).toEqual(['direct:1228', 'direct:1229']);
-    expect(addressesOf('meta.peers.1=host:7001')).toEqual(['host:1228', 'host:1229']);
+    expect(addressesOf(...PEERS, 'advertise_host=direct')).toEqual(['direct:1228', 'direct:7000']);
+    expect(addressesOf('meta.peers.1=host:7001')).toEqual(['host:1228', 'host:7000']);
   });
 
   it.each(['grpc.advertise=0.0.0.0:1228', 'mqtt.cluster.advertise=host:0'])('cannot be %s', (setting) => {

@@ -1,4 +1,4 @@
-// Two nodes that are only brokers, with a proxy or a firewall before their gRPC ports.
+// Two nodes that are only brokers, on each kind of link.
 
 import { constants } from 'node:http2';
 import { afterEach, expect, it } from '@jest/globals';
@@ -6,10 +6,9 @@ import { labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, received } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE } from '../src/earlier-server.js';
-import { eventually, until } from '../src/eventually.js';
+import { until } from '../src/eventually.js';
 import { Http2Proxy } from '../src/http2-proxy.js';
-import { fetchAsAdmin } from '../src/node-report.js';
-import { freePort, PLAINTEXT, runCommand } from '../src/server-process.js';
+import { PLAINTEXT } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const BROKERS = [2, 3];
@@ -30,11 +29,9 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
   await using cluster = await ServingTogether.prepare([1, ...BROKERS]);
   await using older = await Http2Proxy.open(cluster.grpcOf(2));
   await using younger = await Http2Proxy.open(cluster.grpcOf(3));
-  // Nothing listens at the advertised host, so the direct ports are closed.
   const behind = ({ address }: Http2Proxy) => ({
     ...SETTINGS,
     roles: 'broker',
-    advertise_host: '127.0.0.9',
     'grpc.advertise': address,
   });
   await Promise.all([cluster.run(1, STORE, { peers }), cluster.run(2, behind(older), { peers })]);
@@ -74,41 +71,31 @@ it('streams that an HTTP/2 proxy resets or refuses lose nothing, and evict no br
   expect(messages.filter((message) => message.includes('taken over'))).toEqual([]);
 });
 
-(launcher ? it : it.skip)(
-  'brokers whose gRPC ports are closed are upgraded under load, and `status` names the fallback',
-  async () => {
+const DIRECT = { 'mqtt.cluster.bind': '127.0.0.1:0' };
+
+(launcher ? it : it.skip).each([
+  ['neither', 'grpc', {}, [{}, {}]],
+  ['both', 'direct', DIRECT, [DIRECT, DIRECT]],
+  ['the first', 'grpc', {}, [DIRECT, {}]],
+] as const)(
+  'brokers of which %s selects the direct link are upgraded under load, and then use %s',
+  async (_, link, before, after) => {
     await using cluster = await ServingTogether.prepare([1, ...BROKERS]);
-    const settings = new Map<number, Record<string, string>>([[1, STORE]]);
-    for (const node of BROKERS)
-      settings.set(node, {
-        ...SETTINGS,
-        roles: 'broker',
-        'grpc.advertise': `127.0.0.9:${await freePort()}`,
-        advertise_host: '127.0.0.1',
-      });
-    await Promise.all(
-      Array.from(settings, ([node, set]) => cluster.run(node, set, { peers, ...(node !== 1 && { launcher }) })),
-    );
+    const broker = { ...SETTINGS, roles: 'broker' };
+    await Promise.all([
+      cluster.run(1, STORE, { peers }),
+      ...BROKERS.map((node) => cluster.run(node, { ...broker, ...before }, { peers, launcher })),
+    ]);
     await using load = await CheckedLoad.start(cluster.addresses.slice(1), 1, LIGHT);
-    for (const [node, fallback] of [
-      [2, [3]],
-      [3, [2]],
-    ] as const) {
+    const restart = async (node: number, set: Record<string, string>, program: { launcher?: string } = {}) => {
       expect(await cluster.end(node, 'SIGTERM')).toBe(0);
-      await cluster.run(node, settings.get(node), { peers });
+      await cluster.run(node, { ...broker, ...set }, { peers, ...program });
       await load.allGoOn();
-      await eventually(async () => {
-        const { brokers } = JSON.parse(
-          await (await fetchAsAdmin(cluster.pathOf(node), `http://${cluster.http.get(node)}/status`)).text(),
-        );
-        expect(brokers).toEqual({ here: node, nodes: BROKERS, silent: [], drained: [], fallback });
-      });
-    }
-    await cluster.expectLinks('direct', BROKERS);
-    await eventually(async () => {
-      const { stdout } = await runCommand(['status', '--no-json', '--data-path', cluster.pathOf(2)]);
-      expect(stdout.replaceAll(/\s+/g, ' ')).toContain('fallback from gRPC to the direct link with node 3');
-    });
+    };
+    await restart(2, after[0]);
+    await restart(3, before, { launcher }); // the younger broker connects, so each release does that once
+    await restart(3, after[1]);
+    await cluster.expectLinks(link, BROKERS);
     expect((await load.end()).faults).toEqual([]);
   },
   240_000,

@@ -146,8 +146,7 @@ it(
   '--local nodes that start at once agree on a secret, which commands find by directory or by port',
   async () => {
     await using cluster = await ServingTogether.prepare([1, 2, 3], directory);
-    const launch = (node: number) =>
-      cluster.run(node, { 'mqtt.cluster.bind': '127.0.0.1:0' }, { args: ['--local', `${node}/3`], env: BARE });
+    const launch = (node: number) => cluster.run(node, {}, { args: ['--local', `${node}/3`], env: BARE });
     await Promise.all([1, 2, 3].map(launch));
     await cluster.end(1, 'SIGKILL');
     await launch(1);

@@ -198,12 +198,11 @@ it('the objects match each other, and the ports and directories of the server', 
   });
   const listens = [...stdout.matchAll(/^(?:# )?bind = "(.*):(\d+)"/gm)].map(([, host, port]) => [Number(port), host]);
   const hosts = Object.fromEntries(listens);
-  hosts[1229] = hosts[1228]; // mqtt.cluster.bind, one above grpc.bind
   const published = [...service.spec.ports, ...clients.spec.ports].map(({ port }) => port);
   const probed = container.ports.map(({ containerPort }) => containerPort);
   for (const port of [...published, ...probed])
     expect([port, hosts[port]]).toEqual([port, expect.stringMatching(/^(0\.0\.0\.0|\[::\])$/)]);
-  expect(published).toEqual([1228, 1229, 1883, 8083]);
+  expect(published).toEqual([1228, 1883, 8083]);
 
   const names = Array.from({ length: set.spec.replicas }, (_, pod) => `${set.metadata.name}-${pod}`);
   expect(Object.keys(settings.data)).toEqual(names.map((name) => `${name}.toml`));

@@ -358,7 +358,6 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     const peers = [1, 2, 3].map((node) => `${node}="${LOOPBACK}${node}:1228"`).join(',');
     const binds = {
       'grpc.bind': 1228,
-      'mqtt.cluster.bind': 1229,
       'http.bind': 8080,
       'mqtt.listeners.tcp.bind': 1883,
       'mqtt.listeners.ws.bind': 8083,

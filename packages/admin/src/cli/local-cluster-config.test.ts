@@ -8,7 +8,7 @@ it('gives each node of a machine its own ports and directory', () => {
   expect(config).toMatchObject({
     node_id: 2,
     grpc: { bind: { host: '127.0.0.1', port: 1238 } },
-    mqtt: { cluster: { bind: { port: 1239 } }, listeners: { tcp: { bind: { port: 1893 } } } },
+    mqtt: { listeners: { tcp: { bind: { port: 1893 } } } },
     journal: { replication_factor: 3 },
   });
   expect(config.data_path).toMatch(/node2$/);

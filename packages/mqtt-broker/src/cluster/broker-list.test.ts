@@ -4,7 +4,7 @@ import { brokersToEvict, decodeBroker, encodeBroker, type ListedBroker, type Unr
 const broker = (epoch: number, unheard: Readonly<Record<number, Unreachability>> = {}): ListedBroker => ({
   node: epoch,
   epoch,
-  address: `host${epoch}:1229`,
+  address: `host${epoch}:7000`,
   state: 'serving',
   unheard: new Map(Object.entries(unheard).map(([other, how]) => [Number(other), how])),
 });

@@ -7,7 +7,7 @@ import { PeerConnectionPool } from './peer-connection-pool.js';
 
 const nothing = () => {};
 const listed = (epoch: number, state: BrokerState): ListedBroker => {
-  return { node: epoch, epoch, state, address: `node${epoch}:1229`, unheard: new Map() };
+  return { node: epoch, epoch, state, address: `node${epoch}:7000`, unheard: new Map() };
 };
 
 /** Creates a PeerConnectionPool whose peers never respond. */

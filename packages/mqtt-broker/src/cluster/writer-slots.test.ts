@@ -12,7 +12,7 @@ it('brokers that come and go reuse a few writer names, and each is fenced under 
   const storage = { claim: async (one: Claim) => claims.push(one), fence: async (one: Claim) => fences.push(one) };
   const storages = [storage as unknown as ShardStorage]; // the membership only claims and fences
   const deps = { meta, sessionMeta: meta, storages, clock, logger: nullLogger, onChange: () => {}, onLost: () => {} };
-  const join = (node: number) => BrokerMembership.join({ node, address: `b${node}:1229`, isEphemeral: true }, deps);
+  const join = (node: number) => BrokerMembership.join({ node, address: `b${node}:7000`, isEphemeral: true }, deps);
   const staying = await join(1001);
   for (let node = 1002; node < 1022; node++) {
     const visitor = await join(node);

@@ -35,7 +35,11 @@ interface DependentSettings {
   readonly streams: Parameters<typeof otherStorages>[0]['streams'];
   readonly mqtt: {
     readonly limits: { readonly bytes_per_second: number };
-    readonly cluster: { readonly brokers?: 'one' | 'many' | undefined; readonly bind?: Address | undefined };
+    readonly cluster: {
+      readonly brokers?: 'one' | 'many' | undefined;
+      readonly bind?: Address | undefined;
+      readonly advertise?: Address | undefined;
+    };
     readonly auth: {
       readonly jwt: {
         readonly jwks_url?: string | undefined;
@@ -164,12 +168,18 @@ function* storageConflicts(config: DependentSettings): Iterable<Conflict> {
 
 function* clusterConflicts(config: DependentSettings): Iterable<Conflict> {
   const { grpc, mqtt } = config;
-  const { brokers, bind } = mqtt.cluster;
+  const { brokers, bind, advertise } = mqtt.cluster;
   const because = brokers === 'many' ? singleWriterReason(config) : undefined;
   if (because !== undefined)
     yield {
       path: ['mqtt', 'cluster', 'brokers'],
       message: `is "many", which requires a storage that supports several writers (journal, postgres, redis), but ${because}`,
+    };
+  if (advertise !== undefined && bind === undefined)
+    yield {
+      path: ['mqtt', 'cluster', 'bind'],
+      message:
+        'is required because mqtt.cluster.advertise is set, and the direct link has no default port: set it, or remove mqtt.cluster.advertise to use gRPC',
     };
   const isUnprotected = !config.join && grpc.secret === undefined && grpc.tls.ca === undefined;
   if (brokers !== 'one' && bind && !isLoopback(bind.host) && isUnprotected)

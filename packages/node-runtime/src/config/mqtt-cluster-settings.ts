@@ -14,12 +14,12 @@ export const cluster = z
     }),
     bind: setting(address.optional(), {
       description:
-        'The listen address of the direct link between brokers. If it is set, this broker uses that link instead of gRPC. Peers authenticate with grpc.secret or grpc.tls.',
-      defaultText: 'the host of grpc.bind and port 1229, or another port if that one is in use',
+        'The listen address of the direct link between brokers. Two brokers use that link instead of gRPC if both set it. Peers authenticate with grpc.secret or grpc.tls.',
+      defaultText: 'none',
     }),
-    advertise: setting(advertisedAddress('other brokers', 1229).optional(), {
+    advertise: setting(advertisedAddress('other brokers', 7000).optional(), {
       description:
-        'The address at which other brokers reach mqtt.cluster.bind, behind NAT or a container port mapping. If it is set, this broker uses the direct link instead of gRPC.',
+        'The address at which other brokers reach mqtt.cluster.bind, behind NAT or a container port mapping. Requires mqtt.cluster.bind.',
       defaultText: 'advertise_host and the port of mqtt.cluster.bind',
     }),
     drain_delay_seconds: setting(

@@ -157,7 +157,7 @@ describe('a broker that serves together with peers', () => {
   );
 
   it.each([
-    ['one that is registered and refuses both ports', '127.0.0.1:1', /connect ECONNREFUSED 127.0.0.1:1/],
+    ['one that is registered and refuses connections', '127.0.0.1:1', /connect ECONNREFUSED 127.0.0.1:1/],
     ['one that is registered at the address of this node', 'a:1', /also the address of this node/],
   ])('stays in standby for %s, until its registration expires', async (_, address, wanted) => {
     const meta = createMemoryMeta({ clock });
@@ -182,11 +182,11 @@ describe('a broker that serves together with peers', () => {
     const dial = () => Promise.reject(Object.assign(new Error('getaddrinfo ENOTFOUND pc1'), { code: 'ENOTFOUND' }));
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses: {}, version: '1', startedAt: '' };
     await meta.put('nodes/1', json(record));
-    await meta.put('mqtt/brokers/1', listed({ address: 'pc1:1229' }));
+    await meta.put('mqtt/brokers/1', listed({ address: 'pc1:7000' }));
     await using join = new ClusterJoin(node, { meta, address: 'a:1', port: portWith(dial) });
     const reason = await join.check(new AbortController().signal);
     expect(reason?.why).toMatch(
-      /node 1 at pc1:1229 \(getaddrinfo ENOTFOUND pc1\): if it is running, set its advertise_host/,
+      /node 1 at pc1:7000 \(getaddrinfo ENOTFOUND pc1\): if it is running, set its advertise_host/,
     );
   });
 
@@ -267,7 +267,7 @@ describe('a shared claim', () => {
       const connection = meta.connect();
       const join = new ClusterJoin(
         { config: loadConfig({ set }).config, clock: manual, log: nullLogger, tls: undefined },
-        { meta: connection, address: `node-${node}:1229`, port: portWith(async () => 'refused') },
+        { meta: connection, address: `node-${node}:7000`, port: portWith(async () => 'refused') },
       );
       const deps = { meta: connection, sessions: meta, clock: manual, log: nullLogger, join };
       const options = { node, dataDirectoryId: `disk-${node}`, hasLocalMessages: false } as const;

@@ -11,7 +11,6 @@ spec:
   selector: {{- include "robustmq.selector" . | nindent 4 }}
   ports:
     - { name: grpc, port: 1228 }
-    - { name: brokers, port: 1229 }
 ---
 apiVersion: v1
 kind: Service

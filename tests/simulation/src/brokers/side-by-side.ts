@@ -7,7 +7,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 import { optionsOf } from './one-at-a-time.js';
 
-const BROKERS_PORT = 1229;
+const BROKERS_PORT = 7000;
 /** A client that has not left after this time is disconnected. */
 const EMPTIED_MS_MAX = 2_000;
 

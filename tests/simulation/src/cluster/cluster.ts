@@ -31,7 +31,7 @@ export const SPLIT = [...times(3, 'meta'), ...times(3, 'journal'), ...times(2, '
 export const DENIED_FILTER = 'secret/#';
 const ACCESS_RULES = [`deny subscribe ${DENIED_FILTER}`, 'allow all #'];
 export const GRPC_PORT = 1228;
-export const BROKER_PORT = 1229;
+export const BROKER_PORT = 7000;
 
 /** Whether the connection is a link between two brokers, of either kind. */
 export const isBrokerLink = (route?: Route): boolean =>

@@ -23,10 +23,13 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
     'mqtt.cluster.message_shards': plan.messageShards,
     ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
   };
-  const cluster = new Cluster(run, { nodes: plan.nodes, ids, releases, settings, directLink: plan.directLink });
+  // The upgrade from 0.14.0 requires that all brokers select the direct link, or none.
+  const isUpgrade = releases.some(({ isEarlier }) => isEarlier);
+  const directLink = isUpgrade && plan.directLink === 'every second' ? 'all' : plan.directLink;
+  const cluster = new Cluster(run, { nodes: plan.nodes, ids, releases, settings, directLink });
   run.tell(
     'cluster',
-    `${plan.nodes.length} nodes, ids: ${ids}, direct link: ${plan.directLink}, ${releases.map(({ isEarlier, version }) => (isEarlier ? version : 'the sources')).join(' and ')}`,
+    `${plan.nodes.length} nodes, ids: ${ids}, direct link: ${directLink}, ${releases.map(({ isEarlier, version }) => (isEarlier ? version : 'the sources')).join(' and ')}`,
   );
   const episodes = plan.episodes.filter(({ main: { fault } }) => {
     const reason = whyLeftOut(FAULTS[fault], cluster);
