@@ -26,6 +26,7 @@
 //   30 stored once u32 shard, u64 offset, then like 26
 //   31 delegation  JSON                                    delegation-frames.ts
 //   32 handover, 33 runningJob                             share-group-frames.ts
+//   34 clients     u8 change, then u48 keys                unrecorded-clients.ts
 //   40 compaction  JSON                                    operations/compaction/round-frames.ts
 //
 // Frames of type 16 and above are numbered. The sequence number is implicit: both sides count these frames, starting at
@@ -69,6 +70,7 @@ export const FrameType = {
   delegation: 31,
   handover: 32,
   runningJob: 33,
+  clients: 34,
   compaction: 40,
 } as const;
 

@@ -165,6 +165,7 @@ export function createSessionComponents(
     cursors,
     recordCleanup,
     pendingWrites,
+    unrecordedClients: cluster.unrecordedClients,
   });
   // Withdraws the subscriptions whose permission was revoked.
   const recheck = new SubscriptionRecheck({

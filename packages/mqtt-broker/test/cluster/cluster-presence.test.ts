@@ -94,8 +94,10 @@ it.each([
 it('a client that has moved stays online when its former node is found dead', async () => {
   await cluster.connect(a, { clientId: 'pump' });
   await seconds(3);
-  cluster.freeze(a);
+  failAppends(a, LOG); // so that it reports no takeover
   await cluster.connect(c, { clientId: 'pump' });
+  await seconds(3);
+  cluster.freeze(a);
   await seconds(20);
   expect(events()).toEqual(['connected 1', 'connected 3']);
 });

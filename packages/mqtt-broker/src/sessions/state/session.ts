@@ -52,6 +52,8 @@ export interface LinkToClient extends DeliveryLink, PausablePublisher {
   published: number;
   /** Number of subscriptions of the persistent session that this connection discarded. */
   readonly replacedSubscriptions?: number;
+  /** Set if the peers know this connection from `UnrecordedClients`, because it has no session record. */
+  readonly unrecordedKey?: number | undefined;
   /** See LinkToSession. */
   publishNow(): void;
   /** Deactivates an old connection, so that its remaining packets are ignored. */

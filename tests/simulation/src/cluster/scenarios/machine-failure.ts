@@ -81,6 +81,47 @@ export const MACHINE_FAILURE: Readonly<Record<string, Scenario>> = {
   'short-pause': harmlessPause('running'),
   'short-pause-with-stopped-clocks': harmlessPause('stopped'),
 
+  'clean-publisher-leaves-a-paused-node': async (stage) => {
+    const { run } = stage;
+    const parts = stage.install();
+    const { cluster } = parts;
+    await form(cluster);
+    // The others must first replace a node that writes the shard, so each node is paused in turn.
+    for (const [index, paused] of [...cluster.nodes, cluster.node(1)].entries()) {
+      const ms = index < cluster.nodes.length ? HARMLESS_PAUSE_MS : 20_000;
+      const other = at(cluster.othersThan(paused), 0);
+      const topic = `valves/${index}`;
+      const message = (payload: string) => ({ topic, payload, qos: 1 as const, retain: true });
+      const subscriber = await stage.connect(parts, other, `subscriber of ${topic}`, DAY_SECONDS);
+      await subscriber.subscribe(topic, 1);
+      const old = await stage.connect(parts, paused, `publisher of ${topic}`);
+      await old.publish(message('first'));
+      run.tell(paused.name, `is paused for ${ms} ms`);
+      pauseMachine({ cluster, node: paused, ms }, 'running');
+      void old.publish(message('older'));
+      await run.pause(500);
+      old.leave();
+      const newcomer = run.within(3_000 + ELECTION_MS, stage.connect(parts, other, `newcomer ${index}`));
+      const moved = await stage.connect(parts, other, old.clientId);
+      await run.expect(
+        'the newer value is acknowledged',
+        async () => (await moved.publish(message('newer'))) === 0,
+        WAIT_MS_MAX,
+      );
+      await run.expect(
+        'a new client does not wait for the paused node',
+        async () => typeof (await newcomer) === 'object',
+      );
+      await run.until(() => paused.server?.isPaused === false, WAIT_MS_MAX);
+      await heal(cluster);
+      await run.pause(5_000);
+      const reader = await stage.connect(parts, other, `reader of ${topic}`);
+      await reader.subscribe(topic, 1);
+      const isNewerLast = () => subscriber.got.at(-1) === 'newer' && `${reader.got}` === 'newer';
+      await run.expect('the newer value arrives last, and stays retained', isNewerLast, 2_000);
+    }
+  },
+
   'qos-2-publisher-leaves-a-paused-node': async (stage) => {
     const { run } = stage;
     const parts = stage.install();
