@@ -17,7 +17,7 @@ import type { DispatchedOffsets } from '../storage/log/dispatched-offsets.js';
 import type { StoredAt } from '../storage/log/message-position.js';
 import type { FilterAnnouncer } from './filter-announcer.js';
 import { SILENCE_MS } from './peer-connection-pool.js';
-import type { FilterKind } from './peer-routing-table.js';
+import { type FilterKind, isDirect } from './peer-routing-table.js';
 
 /** The delivery path: from the log, or directly from the publisher's broker. */
 export type DeliveryPath = 'log' | 'direct';
@@ -83,7 +83,7 @@ export class ChangedSubscriptions {
   ) {
     const { filter } = before.target;
     if (kind === 'shared') return; // distinct from a non-shared subscription to the same filter
-    if (kind === 'live') {
+    if (isDirect(kind)) {
       if (qos > 0 && session.lifetime === 'durable') this.#remember(session, before, 'direct');
     } else if (qos > 0) {
       if (this.isLowered(session, filter)) this.ended(session, before, 'log');

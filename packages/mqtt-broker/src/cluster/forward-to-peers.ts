@@ -25,13 +25,13 @@ export function sendPayloadAhead(payload: Buffer, receivers: SubscribedPeers['an
 /**
  * Forwards a message to the peers whose subscribers do not read it from the log. Returns the number of those peers.
  * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unconfirmed` if the
- * wait for a peer was given up.
+ * wait for a peer was given up. If `isOwed`, the peers with a `confirmed` filter get the message even above their limit.
  */
 export function forwardToPeers(
   message: OutgoingMessage,
-  { live, any }: SubscribedPeers,
+  { live, confirming, any }: SubscribedPeers,
   onSettled: (outcome: FrameOutcome) => void,
-  sent: PeerMessage,
+  sent: PeerMessage & { readonly isOwed: boolean },
 ): number {
   assert(sent.at === undefined || message.qos > 0, 'a QoS 0 message must have no log position');
   const receivers = sent.at === undefined ? any : live;
@@ -54,6 +54,6 @@ export function forwardToPeers(
     if (outcome === 'unconfirmed') all = outcome;
     if (--left === 0) onSettled(all);
   };
-  for (const peer of receivers) peer.sendMessage(frame, settled);
+  for (const peer of receivers) peer.sendMessage(frame, settled, { isOwed: sent.isOwed && confirming.includes(peer) });
   return receivers.length;
 }

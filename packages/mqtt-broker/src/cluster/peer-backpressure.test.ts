@@ -19,7 +19,7 @@ function link() {
   };
   const pauses = (forwarding: Forwarding) => {
     const client = publisher();
-    backpressure.holdIfBehind(client, forwarding);
+    backpressure.backlogFor(client, forwarding)?.holdIfFull(client);
     return client.isPaused;
   };
   return { clock, backpressure, publisher, pauses };
@@ -43,7 +43,7 @@ it('a peer that may be hung pauses publishers only at the configured limit', asy
   const { clock, backpressure, publisher, pauses } = link();
   const client = publisher();
   backpressure.add(2 * MiB);
-  backpressure.holdIfBehind(client, 'at once');
+  backpressure.backlogFor(client, 'at once')?.holdIfFull(client);
   expect(client.isPaused).toBe(true);
   backpressure.setProgress('uncertain');
   await clock.advanceAndSettle(0);
@@ -56,8 +56,8 @@ it('a peer that has stopped releases the publishers whose large messages wait to
   const { clock, backpressure, publisher } = link();
   const client = publisher();
   backpressure.add(13 * MiB);
-  expect(backpressure.backlogFor('at once')?.admits(client)).toBe(false);
+  expect(backpressure.backlogFor(client, 'at once')?.admits(client)).toBe(false);
   backpressure.setProgress('stopped');
   await clock.advanceAndSettle(0);
-  expect([client.isPaused, backpressure.backlogFor('at once')]).toEqual([false, undefined]);
+  expect([client.isPaused, backpressure.backlogFor(client, 'at once')]).toEqual([false, undefined]);
 });

@@ -12,10 +12,14 @@ import type { PeerConnection } from './peer-connection.js';
  * How messages reach the subscribers of a filter:
  *   - `kept`: through storage, to persistent sessions at QoS 1 and 2.
  *   - `shared`: through storage and the group coordinator (group-coordinator.ts), to share groups.
- *   - `live`: directly from broker to broker, to all other subscribers.
+ *   - `confirmed`: directly from broker to broker, to clean sessions at QoS 1 and 2. A message is acknowledged only
+ *     when their broker has confirmed it, or has been evicted.
+ *   - `live`: directly too, to all other subscribers. Nobody waits for their broker while it is unreachable.
  */
-export const FILTER_KINDS = ['live', 'kept', 'shared'] as const;
+export const FILTER_KINDS = ['live', 'kept', 'shared', 'confirmed'] as const;
 export type FilterKind = (typeof FILTER_KINDS)[number];
+
+export const isDirect = (kind: FilterKind): boolean => kind === 'live' || kind === 'confirmed';
 
 /**
  * Bit sets with one bit per broker. The number of bits is unlimited, because repeated restarts can leave many stopped
@@ -26,6 +30,8 @@ type Wanted = Record<FilterKind, bigint>;
 export interface SubscribedPeers {
   /** Peers to which the publisher's broker forwards QoS 1 and 2 messages. */
   readonly live: readonly PeerConnection[];
+  /** Those of `live` that have a `confirmed` filter. */
+  readonly confirming: readonly PeerConnection[];
   /** Peers to which QoS 0 messages are forwarded. */
   readonly any: readonly PeerConnection[];
   /** Peers whose persistent sessions read the topic from the log. */
@@ -37,6 +43,8 @@ export interface SubscribedPeers {
 }
 
 const ALL = -1n;
+const NO_PEERS: readonly PeerConnection[] = [];
+export const NO_SUBSCRIBED_PEERS = { live: NO_PEERS, confirming: NO_PEERS, any: NO_PEERS, kept: NO_PEERS };
 
 export class PeerRoutingTable {
   readonly #filters = new TopicTrie<Wanted>();
@@ -64,7 +72,7 @@ export class PeerRoutingTable {
 
   add(peer: PeerConnection, kind: FilterKind, filter: string): void {
     const bit = this.#bitOf(peer);
-    const wanted = this.#filters.get(filter) ?? { live: 0n, kept: 0n, shared: 0n };
+    const wanted = this.#filters.get(filter) ?? { live: 0n, kept: 0n, shared: 0n, confirmed: 0n };
     wanted[kind] |= bit;
     this.#filters.set(filter, wanted);
     const version = kind === 'kept' ? this.versions.get(peer) : undefined;
@@ -93,7 +101,7 @@ export class PeerRoutingTable {
   }
 
   /**
-   * Disables the live filters of a broker that has left the list. Its filters for persistent sessions remain until
+   * Disables the `live` and `confirmed` filters of a broker that has left the list. Its filters for persistent sessions remain until
    * dismiss().
    */
   endLive(peer: PeerConnection): void {
@@ -126,8 +134,10 @@ export class PeerRoutingTable {
     let live = 0n;
     let kept = 0n;
     let shared = 0n;
+    let confirmed = 0n;
     for (const wanted of this.#found) {
-      live |= wanted.live;
+      live |= wanted.live | wanted.confirmed;
+      confirmed |= wanted.confirmed;
       kept |= wanted.kept;
       shared |= wanted.shared;
     }
@@ -139,6 +149,7 @@ export class PeerRoutingTable {
     const any = this.#peersOf(live | kept);
     return {
       live: this.#peersOf(live),
+      confirming: confirmed === 0n ? NO_PEERS : this.#peersOf(confirmed & live),
       any,
       kept: live === 0n ? any : this.#peersOf(kept),
       isStored: kept !== 0n || isShared,
@@ -146,8 +157,8 @@ export class PeerRoutingTable {
     };
   }
 
-  #deleteUnwanted(filter: string, { live, kept, shared }: Wanted): void {
-    if (live === 0n && kept === 0n && shared === 0n) this.#filters.delete(filter);
+  #deleteUnwanted(filter: string, { live, kept, shared, confirmed }: Wanted): void {
+    if ((live | kept | shared | confirmed) === 0n) this.#filters.delete(filter);
   }
 
   #bitOf(peer: PeerConnection): bigint {

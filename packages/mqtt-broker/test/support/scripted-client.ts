@@ -44,6 +44,7 @@ export interface ClientOptions {
   readonly receiveMaximum?: number;
   readonly maximumPacketSize?: number;
   readonly receiveMaximumOfServer?: number;
+  readonly keepAliveSeconds?: number;
   readonly will?: Will;
   /** `auto` acknowledges every PUBLISH as the protocol requires; `manual` leaves that to the test. */
   readonly acks?: 'auto' | 'manual';
@@ -128,6 +129,7 @@ export class ScriptedClient {
       receiveMaximum: options.receiveMaximum ?? 65_535,
       maximumPacketSize: options.maximumPacketSize ?? Number.POSITIVE_INFINITY,
       receiveMaximumOfServer: options.receiveMaximumOfServer ?? 65_535,
+      keepAliveSeconds: options.keepAliveSeconds ?? 0,
       aliases: undefined,
       username: options.username,
       peer: { address: 'test', port: 0, scope: 'loopback' },

@@ -7,6 +7,7 @@ import { expectConfiguredLinks } from './broker-links.js';
 import { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
 import { configurationOf } from './configuration.js';
+import { ConnectedSubscribers } from './connected-subscribers.js';
 import { type Fault, NOTICED_MS } from './fault.js';
 import { FAULTS, type FaultName } from './faults.js';
 import { form, heal } from './healing.js';
@@ -50,6 +51,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
   const traffic = new Traffic(cluster, { restores: episodes.some(({ main }) => main.fault.startsWith('restore')) });
   const nemesis = new Nemesis(cluster, traffic);
   await Promise.all([traffic.start(CLIENTS), traffic.addIntruder()]);
+  const connected = new ConnectedSubscribers({ cluster, traffic });
   for (const episode of episodes) {
     await run.pause(3_000);
     await playEpisode({ cluster, nemesis, episode, node: installed.get(episode) });
@@ -62,6 +64,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
   node.hold('power cut');
   await run.expect(`the cluster serves without ${node.name}`, () => traffic.isServed(), NOTICED_MS);
   await traffic.finish();
+  if (releases.length === 1) connected.judge(); // the last release does not wait for a silent peer
 }
 
 function faultNamed(name: string): FaultName {

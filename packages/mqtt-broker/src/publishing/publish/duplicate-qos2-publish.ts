@@ -53,7 +53,8 @@ export class DuplicateQos2Publish {
       steps.push(
         ...this.#finish(link, packet, { at: known.at, isRetained: !packet.retain || retainedWrite !== undefined }),
       );
-    if (steps.length === 0) {
+    const mayAwaitPeer = known.kind === 'received' && known.hasUnreachedPeer;
+    if (steps.length === 0 && !mayAwaitPeer) {
       link.acks.acknowledge(packet.packetId, 2, ReasonCode.success);
       return;
     }
@@ -67,6 +68,8 @@ export class DuplicateQos2Publish {
         const hasUnreachedPeer = done.some((outcome) => outcome?.hasUnreachedPeer);
         if (now?.kind === 'restored')
           link.session.incoming.set(packet.packetId, { ...now, kind: 'received', hasUnreachedPeer });
+        const late = this.#deps.publishPath.forwarding.lateOutcomeOf(packet.topicName);
+        if (late !== undefined) link.acks.awaitPeer(ack, late);
         ack.answer = ReasonCode.success;
         link.acks.release();
       },

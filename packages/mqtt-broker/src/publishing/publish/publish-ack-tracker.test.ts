@@ -19,7 +19,7 @@ function appending() {
     'own',
   );
   const publication = new PendingPublish(message, { waiter, mustFollow: true });
-  const tracker = new PublishAckTracker(new MessageDeduplicator(), new AckLatency(new ManualClock()));
+  const tracker = new PublishAckTracker(new MessageDeduplicator(), new AckLatency(new ManualClock()), () => undefined);
   publication.move('matched', 'admitted');
   publication.move('admitted', 'appending');
   tracker.begin(publication);

@@ -21,6 +21,8 @@ export interface PendingAck {
   refusal?: string | undefined;
   /** Set if the packet is refused although its message may be stored. */
   mayBeStored?: boolean;
+  /** Set while the answer is withheld, because a silent peer has not confirmed the message. */
+  awaitsPeer?: boolean;
   /** The position of the message, once it is stored. */
   readonly at?: StoredAt | undefined;
   /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */

@@ -4,6 +4,7 @@ import { at } from '@robustmq/stdx/at';
 import { SLOWNESS_MS } from '../../brokers/sim-network.js';
 import { isBrokerLink } from '../cluster.js';
 import type { ClusterNode } from '../cluster-node.js';
+import { ConnectedSubscribers } from '../connected-subscribers.js';
 import { cut } from '../faults.js';
 import { heal } from '../healing.js';
 import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
@@ -19,6 +20,8 @@ async function cutOff(stage: Stage, parts: Parts, node: ClusterNode, begin: () =
   const others = parts.cluster.othersThan(node);
   const staying = await Promise.all(others.map((other) => stage.connect(parts, other, `client of ${other.name}`)));
   const older = await stage.connect(parts, node, 'traveller', SESSION_SECONDS);
+  const connected = new ConnectedSubscribers(parts);
+  await run.pause(3_000);
   const repair = begin();
   const [newer] = await Promise.all([
     stage.connect(parts, at(others, 0), 'traveller', SESSION_SECONDS),
@@ -29,6 +32,7 @@ async function cutOff(stage: Stage, parts: Parts, node: ClusterNode, begin: () =
   repair();
   await stage.logs([node], SERVES_AGAIN);
   await heal(parts.cluster);
+  connected.judge();
   await run.expect('the clients of the other nodes stay connected', () => staying.every(({ isOpen }) => isOpen));
   await run.expect('the client that has moved has one connection', () => newer.isOpen && !older.isOpen);
 }

@@ -1,0 +1,84 @@
+// A client with a clean session on each broker, which publishes and subscribes at QoS 1.
+//
+// Invariant: once a connection has got a message from another, it gets all further acknowledged ones of that connection,
+// or ends. Starting at the first message exempts a subscription that was made while a peer was silent.
+
+import { isFailure } from '@robustmq/mqtt-broker/client/internal';
+import type { ToldClient } from '../brokers/told-client.js';
+import type { ClusterNode } from './cluster-node.js';
+import type { Site } from './fault.js';
+
+const TOPIC = 'connected';
+const PUBLISH_MS = 1_000;
+/** MQTT orders no messages of different publishers, and the brokers learn of an eviction at different times. */
+const OVERTAKEN_MS_MAX = 5_000;
+
+interface Sent {
+  readonly label: string;
+  readonly from: ToldClient;
+  readonly publishedMs: number;
+  acknowledgedMs?: number;
+}
+
+export class ConnectedSubscribers {
+  readonly #parts: Pick<Site, 'cluster' | 'traffic'>;
+  readonly #sent = new Map<string, Sent>();
+  readonly #clients: ToldClient[] = [];
+  readonly #served = new Set<ClusterNode>();
+  #attempts = 0;
+  #isJudged = false;
+
+  constructor(parts: Pick<Site, 'cluster' | 'traffic'>) {
+    this.#parts = parts;
+    void this.#followBrokers();
+  }
+
+  async #followBrokers(): Promise<void> {
+    const { cluster } = this.#parts;
+    for (; !this.#isJudged; await cluster.run.pause(PUBLISH_MS))
+      for (const node of cluster.with('broker')) {
+        if (!node.isRunning || this.#served.has(node)) continue;
+        this.#served.add(node);
+        this.#serve(node).then(() => this.#served.delete(node), cluster.run.violate);
+      }
+  }
+
+  /** Resolves when the connection has ended. */
+  async #serve(node: ClusterNode): Promise<void> {
+    const { cluster, traffic } = this.#parts;
+    const { run } = cluster;
+    const from = await traffic.connect(node, { clientId: `connected ${++this.#attempts} on ${node.name}` });
+    if (from === undefined) return;
+    this.#clients.push(from);
+    void from.subscribe(TOPIC, 1);
+    for (; from.isOpen && !this.#isJudged; await run.pause(PUBLISH_MS)) {
+      const sent: Sent = { label: `message ${this.#sent.size + 1}`, from, publishedMs: run.nowMs };
+      this.#sent.set(sent.label, sent);
+      void from.publish({ topic: TOPIC, payload: sent.label, qos: 1 }).then((reason) => {
+        if (!isFailure(reason)) sent.acknowledgedMs = run.nowMs;
+      });
+    }
+  }
+
+  /** Disconnects the clients, and throws for a violation. */
+  judge(): void {
+    this.#isJudged = true;
+    for (const client of this.#clients) {
+      client.leave();
+      const got = new Set(client.got.flatMap((label) => this.#sent.get(label) ?? []));
+      const newestMs = Math.max(...Array.from(got, ({ publishedMs }) => publishedMs));
+      const lastOf = new Map(Array.from(got, ({ from, publishedMs }) => [from, publishedMs]));
+      const heard = new Set<ToldClient>();
+      for (const sent of this.#sent.values()) {
+        const { label, from, publishedMs, acknowledgedMs } = sent;
+        if (got.has(sent)) heard.add(from);
+        if (acknowledgedMs === undefined || !heard.has(from)) continue;
+        if (got.has(sent)) this.#parts.cluster.run.count('messages for connected subscribers');
+        else if (publishedMs < (lastOf.get(from) ?? 0) || acknowledgedMs + OVERTAKEN_MS_MAX < newestMs)
+          throw new Error(
+            `${client.clientId} stayed connected, but never got ${label} of ${from.clientId}, acknowledged at ${Math.round(acknowledgedMs)} ms`,
+          );
+      }
+    }
+  }
+}
