@@ -214,7 +214,10 @@ describe('While the buffer for a silent broker fills', () => {
 
   it('a publisher for subscribers at QoS 0 is neither paused nor makes the others be refused', async () => {
     await subscriber(c, 'at most once', 0);
-    const [publisher, other] = [await cluster.connect(a, { clientId: 'p' }), await cluster.connect(a, { clientId: 'o' })];
+    const [publisher, other] = [
+      await cluster.connect(a, { clientId: 'p' }),
+      await cluster.connect(a, { clientId: 'o' }),
+    ];
     await silence();
     sendUntilPaused(publisher);
     for (let count = 0; count < 40; count++) other.publish('at most once', 'x'.repeat(8 * KiB));

@@ -45,7 +45,7 @@ export const cluster = z
         .min(MiB)
         .max(GiB)
         .prefault(16 * MiB),
-      "The limit on unacknowledged bytes queued for one peer broker, plus one message. Above 75% of the limit, or earlier on a slow link, publishers are slowed by backpressure. Above the limit, or twice the limit while publishers are paused, messages for the peer's connected clients are dropped and counted. Stored messages, and messages above 1 MiB, which are sent ahead in chunks, do not count.",
+      "The limit on unacknowledged bytes queued for one peer broker, plus one message. Above 75% of the limit, or earlier on a slow link, publishers are slowed by backpressure. Above twice the limit, QoS 1 and 2 messages for the peer's clean sessions at QoS 1 or 2 are refused. Other messages for its connected clients are dropped and counted above the limit, or twice the limit while publishers are paused. Stored messages, and messages above 1 MiB, which are sent ahead in chunks, do not count.",
     ),
     ...settingsOf(BROKER_OPTIONS['mqtt.cluster']),
   })
