@@ -232,8 +232,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${CLUSTER}/forward-to-peers.ts`,
     changes: [
       [
-        'for (const peer of receivers) peer.sendMessage(frame, settled);',
-        "for (const peer of receivers) { peer.sendMessage(frame, () => {}); settled('confirmed'); }",
+        'peer.sendMessage(frame, settled, { isOwed: sent.isOwed && confirming.includes(peer) });',
+        "{ peer.sendMessage(frame, () => {}); settled('confirmed'); }",
       ],
     ],
   },
