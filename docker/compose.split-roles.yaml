@@ -1,5 +1,5 @@
-# Three meta-only nodes and two broker-only nodes, which also store the messages. Connect to 127.0.0.1:1883 or 1893.
-# The cluster tolerates the failure of one node of each kind.
+# Three meta-only nodes and three broker-only nodes, which also store the messages.
+# Connect to 127.0.0.1:1883, 1893 or 1903. The cluster tolerates the failure of one node of each kind.
 #
 #   echo "ROBUSTMQ_SECRET=$(openssl rand -hex 32)" > docker/.env
 #   docker compose -f docker/compose.split-roles.yaml up
@@ -85,6 +85,22 @@ services:
     ports:
       - "127.0.0.1:1893:1883"
       - "127.0.0.1:8093:8083"
+  broker6:
+    <<: *node
+    entrypoint: [broker-only]
+    # Compose stops the brokers first, while the metadata is still available.
+    depends_on: [meta1, meta2, meta3]
+    environment:
+      <<: *environment
+      ROBUSTMQ_NODE_ID: "6"
+      ROBUSTMQ_ADVERTISE_HOST: broker6
+      # In a container, every client is remote. The ports below are published on localhost only.
+      ROBUSTMQ_MQTT__AUTH__ANONYMOUS: everywhere
+    volumes:
+      - broker6:/data
+    ports:
+      - "127.0.0.1:1903:1883"
+      - "127.0.0.1:8103:8083"
 
 volumes:
   meta1:
@@ -92,3 +108,4 @@ volumes:
   meta3:
   broker4:
   broker5:
+  broker6:

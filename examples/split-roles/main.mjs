@@ -1,4 +1,4 @@
-// Runs three meta-only and two broker-only nodes on this machine, until Ctrl-C.
+// Runs three meta-only and three broker-only nodes on this machine, until Ctrl-C.
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -12,6 +12,7 @@ const NODES = [
   { id: 3, program: 'meta-only', grpc: '127.0.0.1:7203' },
   { id: 4, program: 'broker-only', grpc: '127.0.0.1:7204', mqtt: '127.0.0.1:1883' },
   { id: 5, program: 'broker-only', grpc: '127.0.0.1:7205', mqtt: '127.0.0.1:1893' },
+  { id: 6, program: 'broker-only', grpc: '127.0.0.1:7206', mqtt: '127.0.0.1:1903' },
 ];
 
 function start({ id, program, grpc, mqtt }) {

@@ -41,8 +41,8 @@ it('a node that hands over still responds, but is no longer needed', async () =>
   for (const each of records) expect(await each.refused(nodes)).toEqual(new Map());
 });
 
-it('the remaining node of two continues alone, and replicates again when the other returns', async () => {
-  nodes = await RealNodes.start([1, 2], { ...QUICK, replicationFactor: 3 });
+it('with twoNodePolicy continue, the remaining node of two continues alone, and replicates again when the other returns', async () => {
+  nodes = await RealNodes.start([1, 2], { ...QUICK, replicationFactor: 3, twoNodePolicy: 'continue' });
   const shards = await Promise.all(
     [1, 2].map((node) => nodes.journalOf(node).storage.createShard(`s${node}`, { cleanup: 'keep' })),
   );

@@ -1,13 +1,14 @@
-// Tests a two-node journal that continues with one node.
+// Tests a two-node journal while one node is down.
 
 import { expect, it } from '@jest/globals';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
+import { forgetJournalNode } from '../src/client/index.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 const SHARD = parseShardId('s');
 
-async function startTwo(leftAlone?: 'goes on') {
-  const cluster = new SimulatedNodes(leftAlone ? { twoNodePolicy: 'continue' } : {});
+async function startTwo(options: ConstructorParameters<typeof SimulatedNodes>[0] = {}) {
+  const cluster = new SimulatedNodes(options);
   const [first, second] = cluster.nodes;
   await cluster.pass(2_000, () => {
     first.start();
@@ -43,7 +44,7 @@ async function startTwo(leftAlone?: 'goes on') {
 it.each(['first', 'second'])(
   'continues when its %s node is down, and loses nothing when the nodes fail one after the other',
   async (name) => {
-    const two = await startTwo('goes on');
+    const two = await startTwo({ twoNodePolicy: 'continue' });
     const { cluster, append, payloads } = two;
     const [gone, left] = name === 'first' ? [two.first, two.second] : [two.second, two.first];
     expect(await append('both')).toBe(true);
@@ -58,7 +59,7 @@ it.each(['first', 'second'])(
 );
 
 it('waits for the only disk that has the newest records', async () => {
-  const { cluster, first, second, append, payloads } = await startTwo('goes on');
+  const { cluster, first, second, append, payloads } = await startTwo({ twoNodePolicy: 'continue' });
   await cluster.pass(5_000, () => first.crash('power'));
   expect(await append('one')).toBe(true);
   await cluster.pass(5_000, () => {
@@ -72,9 +73,28 @@ it('waits for the only disk that has the newest records', async () => {
   expect(kept.has('one') && kept.has('both')).toBe(true);
 });
 
-it('waits for the other node by default', async () => {
-  const { cluster, second, append } = await startTwo();
+it.each([
+  ['a crash', {}],
+  ['a handover', {}],
+  ['a crash', { isFactorCapped: true }],
+  ['a handover', { isFactorCapped: true }],
+])('waits for the other node after %s, with %j', async (how, options) => {
+  const { cluster, second, append, payloads } = await startTwo(options);
   expect(await append('both')).toBe(true);
+  if (how === 'a handover') await cluster.pass(10_000, () => lifeOf(second).engine.handOver());
   await cluster.pass(5_000, () => second.crash('power'));
   expect(await append('one')).toBe(false);
+  await cluster.pass(10_000, () => second.start());
+  expect(await append('both again')).toBe(true);
+  expect([...(await payloads())]).toEqual(expect.arrayContaining(['both', 'both again']));
+});
+
+it('continues alone after the other node was unregistered without having stored anything', async () => {
+  const { cluster, second, append } = await startTwo();
+  await cluster.pass(10_000, () => lifeOf(second).engine.handOver(() => [2]));
+  await cluster.pass(10_000, () => second.crash('power'));
+  expect(await cluster.pass(10_000, () => forgetJournalNode(cluster.meta, 2))).toBe('forgotten');
+  await cluster.pass(10_000, () => cluster.nodes[0].crash('power'));
+  await cluster.pass(10_000, () => cluster.nodes[0].start());
+  expect(await append('one')).toBe(true);
 });

@@ -22,7 +22,7 @@ import {
 import { SteadyFeed } from '../src/steady-feed.js';
 
 const META = [1, 2, 3];
-const BROKERS = [4, 5];
+const BROKERS = [4, 5, 6];
 const NODES = [...META, ...BROKERS];
 /** The poll interval. Each poll takes CPU time from the nodes. */
 const LOOK_MS = 2_000;
@@ -40,7 +40,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-it('three meta-only and two broker-only serve clients, and lose nothing when one of either kind is killed', async () => {
+it('three meta-only and three broker-only serve clients, and lose nothing when one of either kind is killed', async () => {
   const ports = async () => await Promise.all(NODES.map(async () => `127.0.0.1:${await freePort()}`));
   const [grpc, clients] = [await ports(), await ports()];
   const start = async (node: number, app: NonNullable<ServerOptions['app']>) => {
@@ -79,12 +79,12 @@ it('three meta-only and two broker-only serve clients, and lose nothing when one
   expect(stopped).toMatchObject({ code: 0, stderr: '' });
 }, 240_000);
 
-/** Resolves when `status` reports every message as replicated to both brokers. */
+/** Resolves when `status` reports every message as replicated to all brokers. */
 async function untilCopied(http: string | undefined): Promise<void> {
   for (;;) {
     const response = await fetchAsAdmin(join(directory, '4'), `http://${http}/status`);
     const { messages } = (await response.json()) as { messages?: string };
-    if (messages === '2 replicas on disk, on nodes 4 and 5') return;
+    if (messages === '3 replicas on disk, on nodes 4, 5 and 6') return;
     await pause(systemClock, LOOK_MS);
   }
 }
@@ -167,7 +167,7 @@ async function sitAt(node: number): Promise<Reader> {
       await feed.goesOn();
     }
     for (const node of META) await at(1).type(PAGE, `robust-server journal serve ${node}`);
-    for (const node of [1001, 1002])
+    for (const node of [1001, 1002, 1003])
       expect(await at(1).type(PAGE, `robust-server nodes delete ${node}`)).toContain(`node ${node} is decommissioned`);
     await feed.goesOn();
     await feed.endsWhole();

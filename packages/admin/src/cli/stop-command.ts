@@ -59,7 +59,7 @@ interface StopOptions {
 
 /** A signal also stops a server that is stalled or has no quorum. */
 async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContext): Promise<undefined> {
-  const { print, result, stop, auditOffline } = context;
+  const { print, warn, result, stop, auditOffline } = context;
   const loaded = context.load();
   const { config } = loaded;
   const signal = async (server: LocalServer | undefined): Promise<undefined> => {
@@ -84,7 +84,10 @@ async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContex
   const server = await findServer(loaded);
   if (server === undefined || !whenSafe) return signal(server);
   const safely = (await import('./stop-when-replicated.js')).whenSafe;
-  const signalCurrent = async () => signal(await findServer(loaded)); // it may have restarted since
+  const signalCurrent = async (warnings: readonly string[]) => {
+    warn({ warnings });
+    return signal(await findServer(loaded)); // it may have restarted since
+  };
   return safely(loaded, print, signalCurrent, identityOf(server.dataPath)?.node_id);
 }
 

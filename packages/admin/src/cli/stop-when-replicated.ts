@@ -17,14 +17,14 @@ const POLL_INTERVAL_MS = 2_000;
 export async function whenSafe<Result>(
   loaded: LoadedConfig,
   print: (line: string) => unknown,
-  stop: () => Promise<Result>,
+  stop: (warnings: readonly string[]) => Promise<Result>,
   node = loaded.config.node_id,
 ): Promise<Result> {
   const config = await withRunningAddresses(loaded);
   return withMetadata(config, async (meta) => {
     const services = { program: 'robust-server', clock, config: () => config, meta: async () => meta };
     const lock = await untilSafe(() => lockForStop(node, services), print);
-    return stop().finally(lock.release);
+    return stop(lock.warnings).finally(lock.release);
   });
 }
 

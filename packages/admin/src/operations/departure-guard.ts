@@ -41,7 +41,7 @@ function refusalFor(obstacle: Obstacle): Error {
 export async function lockForStop(
   node: number,
   services: Services<'metadata'>,
-): Promise<{ readonly release: () => void }> {
+): Promise<{ readonly warnings: string[]; readonly release: () => void }> {
   const attempt = await tryLockForStop(node, await clusterAccess(services));
   if (attempt.obstacle) throw refusalFor(attempt.obstacle);
   return attempt;

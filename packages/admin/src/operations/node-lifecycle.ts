@@ -32,12 +32,13 @@ export const stopNode = defineOperation({
       throw new OperationError('INVALID_REQUEST', `This is node ${here}, not node ${input.nodeId}.`, {
         hint: 'Send the request to that node.',
       });
-    if (input.whenSafe) await lockForStop(here, context); // held until this process ends
+    const { warnings = [] } = input.whenSafe ? await lockForStop(here, context) : {}; // held until this process ends
     await context.audit(`stopped node ${here}`);
     // A second signal would end the process without a graceful shutdown.
     if (!context.node.context.stopSignal.aborted) await requestStop(process.pid);
     return {
       message: `Node ${here} is stopping.`,
+      ...(warnings.length > 0 && { warnings }),
       nodeId: here,
       deadlineSeconds: config.shutdown.deadline_ms / 1000,
     };

@@ -122,10 +122,15 @@ export interface JournalNodeRecord {
   readonly disks?: readonly KnownDisk[];
   /** Defaults to `serves`. */
   readonly mode?: NodeMode;
-  /** Set if the node shut down gracefully or was removed from the cluster, so that peers may continue without it. */
+  /** Set if the node was removed from the cluster, so that peers may continue without it. */
   readonly isAway?: true;
-  /** Set if JournalOptions.twoNodePolicy is `continue`. */
+  /**
+   * Set if JournalOptions.twoNodePolicy is `continue`, or with `isFactorCapped`. If all nodes have it, the replica count
+   * is capped at their number, and one of two continues alone.
+   */
   readonly leftAlone?: 'goes on';
+  /** Limits `leftAlone` to the cap: neither of two nodes continues alone. */
+  readonly waitsForPeer?: true;
   readonly zone?: string;
   /** The node's `replicationFactor` option, or 1 if unset. Absent if its version ignores zones and the ReplicationPolicy. */
   readonly configuredFactor?: number;
@@ -377,6 +382,7 @@ export function decodeNode(key: string, value: Buffer): JournalNodeRecord {
     ...(disks ? { disks } : {}),
     ...(record.isAway === true ? { isAway: true } : {}),
     ...(leftAlone === 'goes on' ? { leftAlone } : {}),
+    ...(record.waitsForPeer === true ? { waitsForPeer: true } : {}),
     ...(typeof zone === 'string' ? { zone } : {}),
     ...(isCount(configuredFactor) ? { configuredFactor } : {}),
   };

@@ -32,8 +32,9 @@ export interface NodeView extends DiskCapacity {
   readonly zone?: string | undefined;
   /** Whether the node's version ignores zones and the replication policy. */
   readonly isOutdated?: boolean;
-  /** Set if the node continues alone when its only peer is down. */
+  /** See JournalNodeRecord for these two. */
   readonly leftAlone?: 'goes on' | undefined;
+  readonly waitsForPeer?: true | undefined;
   /** The number of shards that the node writes. */
   readonly leads: number;
   /** Set if the disk currently accepts no records, because it is full or hung. */

@@ -149,7 +149,7 @@ export class NodeListCache {
 const isFull = ({ standing, full, hangs }: NodeView): boolean => standing === 'live' && full === true && !hangs;
 
 function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | undefined): NodeView[] {
-  const { mode = 'serves', leftAlone, zone = live?.zone } = record;
+  const { mode = 'serves', leftAlone, waitsForPeer, zone = live?.zone } = record;
   const isOutdated = record.configuredFactor === undefined;
   const alive = live?.disks ?? (live ? [live] : []);
   const leads = alive.reduce((sum, disk) => sum + disk.leads, 0);
@@ -174,6 +174,7 @@ function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | und
       zone,
       isOutdated,
       leftAlone,
+      waitsForPeer,
       isAway,
       ...reported,
     };

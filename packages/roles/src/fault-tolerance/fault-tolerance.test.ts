@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { reportedLinks } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
 import type { NodeRow } from '../node-table/node-rows.js';
-import { checkDecommission, checkNodeRemoval, checkStop } from './departure-check.js';
+import { checkDecommission, checkNodeRemoval, checkStop, stopWarnings } from './departure-check.js';
 import { faultToleranceOf } from './fault-tolerance.js';
 import { FaultToleranceMonitor } from './fault-tolerance-monitor.js';
 import { withObservation } from './observed-topology.js';
@@ -33,6 +33,7 @@ type Shape = Partial<
   segments?: number;
   cuts?: string[];
   leader?: number;
+  isFactorCapped?: boolean;
 };
 
 /** In `cuts`, `12` means that node 1 cannot reach node 2. */
@@ -77,6 +78,7 @@ function storedTopology(shape: Shape): ClusterTopology {
         standing: isOnline(node) ? 'live' : 'gone',
         mode: ids(shape.draining).includes(node) ? 'drains' : 'serves',
         full: ids(shape.full).includes(node) || undefined,
+        ...(shape.isFactorCapped && { leftAlone: 'goes on', waitsForPeer: true }),
         freeBytes: 1,
         open: 0,
         leads: 0,
@@ -116,6 +118,8 @@ it.each<[Shape, RegExp]>([
   [{ open: '3', down: '3' }, /outage: the messages of 1 shard are unavailable/],
   [{ open: '3' }, /no node failure, limited by message replicas\. Messages .*factor 3$/],
   [{ voters: '', brokers: '123' }, /2 node failures, limited by brokers/],
+  [{ journal: '45', factor: 3 }, /no node failure.*publishing pauses while one is down.*Add 1 journal node/],
+  [{ voters: '12' }, /publishing pauses while one is down/],
   [{ zones: 'ab' }, /Set the zone of node 3/],
 ])('the fault tolerance of %j is %s', (shape, expected) => {
   const { message, recommendations } = faultToleranceOf(cluster(shape));
@@ -138,6 +142,14 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['stop', {}, /^safe/],
   ['stop', { voters: '1' }, /^safe/],
   ['stop', { voters: '12', factor: 3 }, /^safe/],
+  ['stop', { voters: '234', journal: '15', factor: 3 }, /^safe/],
+  ['stop', { voters: '234', journal: '15', down: '5' }, /^nodes: .*Start node 5/],
+  ['stop', { voters: '234', journal: '15', full: '5' }, /^nodes: .*cannot store/],
+  ['stop', { voters: '234', journal: '15', closed: '1' }, /^time: .*unavailable/],
+  ['stop', { voters: '234', journal: '156', down: '6' }, /^nodes: .*Start node 6/],
+  ['decommission', { voters: '234', journal: '15' }, /^safe/],
+  ['decommission', { voters: '234', journal: '15', factor: 3, isFactorCapped: true }, /^safe/],
+  ['decommission', { voters: '234', journal: '15', down: '1' }, /^safe/],
   ['stop', { voters: '12345', down: '5' }, /^safe/],
   ['stop', { journal: '4', down: '4' }, /^safe/],
   ['stop', { journal: '4', down: '3' }, /^nodes: .*no quorum \(1 of 3 voters\).*Start node 3/],
@@ -172,6 +184,17 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
 ])('a %s of node 1 in %j: %s', (check, shape, expected) => {
   const obstacle = CHECKS[check](cluster(shape), 1);
   expect(obstacle ? `${obstacle.needs}: ${obstacle.reason} ${obstacle.advice}` : 'safe').toMatch(expected);
+});
+
+it.each<[Shape, number]>([
+  [{ voters: '234', journal: '15' }, 1],
+  [{ voters: '234', journal: '15', factor: 3, isFactorCapped: true }, 1],
+  [{ voters: '12', factor: 3 }, 1],
+  [{ journal: '45' }, 0],
+  [{}, 0],
+])('a stop of node 1 in %j has %i warnings', (shape, count) => {
+  const warning = expect.stringContaining('publishing pauses until node 1 is back');
+  expect(stopWarnings(cluster(shape), 1)).toEqual(Array(count).fill(warning));
 });
 
 describe('the monitor', () => {

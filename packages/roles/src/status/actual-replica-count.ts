@@ -71,7 +71,7 @@ interface StoredShard {
 
 interface StoredNode {
   readonly mode?: 'serves' | 'drains';
-  /** The stored form of `twoNodePolicy: 'continue'`. */
+  /** The stored form of `isFactorCapped`. */
   readonly leftAlone?: 'goes on';
 }
 

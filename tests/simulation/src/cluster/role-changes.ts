@@ -96,7 +96,7 @@ export async function migrateToSplitRoles(site: Site): Promise<End> {
   const [first, journals] = [at(voters, 0), cluster.with('journal')];
   const rolesBefore = voters.map(({ roles }) => roles);
   for (const { id } of journals) await insist(cluster, () => first, `journal drain ${id} --allow-pending`);
-  const brokers = [1, 2].map(() => Object.assign(cluster.add(['journal', 'broker']), { app: 'broker-only' }));
+  const brokers = [1, 2, 3].map(() => Object.assign(cluster.add(['journal', 'broker']), { app: 'broker-only' }));
   await Promise.all(brokers.map((broker) => untilReady(cluster, broker)));
   const isDrained = async () => {
     const { text } = await first.command('journal nodes --no-json', { isQuiet: true });

@@ -1,0 +1,104 @@
+// Clusters with two nodes that store the messages. Neither may acknowledge alone, so the loss of one disk is no excuse
+// for a missing message.
+
+import { isFailure } from '@robustmq/mqtt-broker/client/internal';
+import { times } from '../cluster.js';
+import { type ClusterNode, DATA_PATH } from '../cluster-node.js';
+import { NOTICED_MS } from '../fault.js';
+import { form, heal } from '../healing.js';
+import { decommission, expectAdvice, untilReady } from '../operator.js';
+import type { Parts, Scenario, Stage } from './stage.js';
+
+const addBroker = ({ cluster }: Parts): ClusterNode =>
+  Object.assign(cluster.add(['journal', 'broker']), { app: 'broker-only' });
+
+/** Returns the two brokers in random order. */
+async function formTwoBrokers(stage: Stage, voters: number): Promise<[Parts, ClusterNode, ClusterNode]> {
+  const parts = stage.install({ nodes: times(voters, 'meta'), ids: stage.prng.pick(['join', 'explicit']) });
+  const [one, other] = [addBroker(parts), addBroker(parts)];
+  if (voters === 1) parts.cluster.node(1).settings = { 'meta.bootstrap': true };
+  await form(parts.cluster, 0);
+  await expectAdvice(parts.cluster, one, 'publishing pauses while one is down');
+  return stage.prng.pick([true, false]) ? [parts, one, other] : [parts, other, one];
+}
+
+/** `leave` takes the other node away. The client is connected before that, because a new session needs the journal. */
+async function expectPause(stage: Stage, parts: Parts, survivor: ClusterNode, leave: () => Promise<unknown>) {
+  const client = await stage.connect(parts, survivor, 'early publisher');
+  await leave();
+  await stage.run.pause(NOTICED_MS);
+  const published = client.publish({ topic: 'probe', payload: 'on one disk', qos: 1 }).catch(() => undefined);
+  const reason = await stage.run.within(NOTICED_MS, published);
+  if (reason !== undefined && !isFailure(reason)) stage.run.violate(`${survivor.name} acknowledges alone`);
+  client.leave();
+}
+
+/** One broker is away, and the other then loses its disk. */
+const loseSurvivor =
+  (how: 'SIGKILL' | 'SIGTERM'): Scenario =>
+  async (stage) => {
+    const [parts, away, survivor] = await formTwoBrokers(stage, 3);
+    const { cluster, traffic } = parts;
+    await traffic.start();
+    let start = () => {};
+    await expectPause(stage, parts, survivor, async () => {
+      start = away.hold(how);
+    });
+    survivor.hold('power cut');
+    start();
+    await stage.run.pause(NOTICED_MS);
+    await decommission(cluster, survivor);
+    await stage.serves(parts);
+    await traffic.finish();
+  };
+
+/** The survivor continues once the operator has deleted the other broker, whether that is lost or running. */
+const deleteBroker =
+  (voters: number, state: 'lost' | 'running' | 'unused'): Scenario =>
+  async (stage) => {
+    const [parts, leaving, survivor] = await formTwoBrokers(stage, voters);
+    const { cluster, traffic } = parts;
+    if (state !== 'unused') await traffic.start();
+    if (state === 'lost') await expectPause(stage, parts, survivor, async () => leaving.hold('power cut'));
+    await decommission(cluster, leaving);
+    if (state === 'unused') await traffic.start();
+    await stage.serves(parts);
+    await traffic.finish();
+  };
+
+export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
+  'one-of-two-brokers-is-killed': loseSurvivor('SIGKILL'),
+  'one-of-two-brokers-is-stopped': loseSurvivor('SIGTERM'),
+  'lost-one-of-two-brokers-is-deleted': deleteBroker(3, 'lost'),
+  'running-one-of-two-brokers-is-deleted': deleteBroker(3, 'running'),
+  'unused-one-of-two-brokers-is-deleted': deleteBroker(3, 'unused'),
+
+  'one-of-two-brokers-is-replaced': async (stage) => {
+    const parts = stage.install({ nodes: times(3, 'meta') });
+    const { cluster, traffic } = parts;
+    const lost = stage.prng.pick([addBroker(parts), addBroker(parts)]);
+    await form(cluster, 0);
+    await traffic.start();
+    const start = lost.hold('power cut');
+    lost.machine.disk.put(DATA_PATH, undefined);
+    start();
+    await untilReady(cluster, lost);
+    await stage.serves(parts);
+    await traffic.finish();
+  },
+
+  'one-of-two-brokers-is-restarted': async (stage) => {
+    const [parts, stopped, survivor] = await formTwoBrokers(stage, 3);
+    const { cluster, traffic } = parts;
+    await traffic.start();
+    const start = stopped.hold('by itself');
+    await expectPause(stage, parts, survivor, async () => {
+      const { exit, text } = await stopped.command('stop --when-safe');
+      if (exit !== 0 || !text.includes('publishing pauses')) stage.run.violate(`no stop with a warning: ${text}`);
+    });
+    start();
+    await heal(cluster, 0);
+    await stage.serves(parts);
+    await traffic.finish();
+  },
+};
