@@ -111,7 +111,8 @@ it('three nodes shrink to one without a drain, and every message is acknowledged
 }, 300_000);
 
 it('the member with the only replica leaves only by force, and its messages can then be recovered', async () => {
-  const ready = await Promise.all([1, 2].map((node) => start(node, [1, 2]).ready()));
+  const set = { 'journal.replication_factor': '1' };
+  const ready = await Promise.all([1, 2].map((node) => start(node, [1, 2], { set }).ready()));
   const type = (node: number, line: string) =>
     runCommand([...line.split(' '), '--data-path', join(directory, String(node))]);
   const [one, two] = JSON.parse((await type(1, 'journal nodes --json')).stdout);
@@ -130,7 +131,7 @@ it('the member with the only replica leaves only by force, and its messages can 
   await running.get(leaving)?.exited;
   await running.get(staying)?.waitFor(({ msg }) => msg.includes('are unavailable for lack of replicas'));
 
-  await start(leaving, [staying], { set: { roles: 'journal,broker', advertise_host: '127.0.0.1' } }).ready();
+  await start(leaving, [staying], { set: { ...set, roles: 'journal,broker', advertise_host: '127.0.0.1' } }).ready();
   for (const line of ['journal set-replication-factor 2', `nodes delete ${leaving}`])
     expect(await type(staying, line)).toEqual(expect.objectContaining({ code: 0 }));
   await running.get(leaving)?.exited;

@@ -79,6 +79,18 @@ it('cancels a rebalance and keeps the factor', async () => {
   expect(await readReplicationPolicy(meta)).toEqual({ replicationFactor: 3 });
 });
 
+it('makes a factor that followed the nodes the choice of the operator', async () => {
+  await put(JOURNAL_KEYS.policy, { replicationFactor: 3, factorSource: 'nodes' });
+  await runOperation(setReplicationFactor, { replicationFactor: 2 }, admin);
+  expect(await readReplicationPolicy(meta)).toEqual({ replicationFactor: 2 });
+});
+
+it('records the choice of a factor of 1, although no shard changes', async () => {
+  await put(JOURNAL_KEYS.shard('s'), { name: 's', uid: 1, epoch: 6, logStart: 0, config: { cleanup: 'keep' } });
+  await runOperation(setReplicationFactor, { replicationFactor: 1 }, admin);
+  expect(await readReplicationPolicy(meta)).toEqual({ factorSource: 'operator' });
+});
+
 it('says so if the cluster has fewer nodes than its factor', async () => {
   for (const node of [3, 4, 5]) await meta.delete({ key: JOURNAL_KEYS.node(node) });
   expect((await runOperation(getReassignment, {}, admin)).message).toContain('2 journal nodes cannot hold 3 replicas');

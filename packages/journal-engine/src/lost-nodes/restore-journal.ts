@@ -175,7 +175,10 @@ async function clearNodeRecords(meta: MetaClient): Promise<void> {
 async function restorePolicy(meta: MetaClient, replicationFactor: number): Promise<void> {
   await updateReplicationPolicy(meta, (policy, revision) => {
     if (revision === 0) return undefined;
-    return policy.replicationFactor !== undefined && replicationFactor > 1 ? { replicationFactor } : {};
+    const { factorSource } = policy;
+    if (policy.replicationFactor !== undefined && replicationFactor > 1) return { replicationFactor, factorSource };
+    const isChosen = policy.replicationFactor === 1 || factorSource === 'operator';
+    return isChosen ? { factorSource: 'operator' } : {};
   });
 }
 

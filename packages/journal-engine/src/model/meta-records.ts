@@ -140,6 +140,11 @@ export interface JournalNodeRecord {
 export interface ReplicationPolicy {
   /** The replication factor of existing and new shards. It overrides the nodes' options. */
   readonly replicationFactor?: number | undefined;
+  /**
+   * `nodes`: the server has derived `replicationFactor` from its journal nodes, and may raise it. `operator`: the shards
+   * must keep their factor, although `replicationFactor` is unset. A factor without a source is the operator's.
+   */
+  readonly factorSource?: 'nodes' | 'operator' | undefined;
   /** Set until the replicas are evenly distributed. */
   readonly rebalance?: true | undefined;
   /** Overrides `repairBytesPerSecond` until all replicas are in place. */

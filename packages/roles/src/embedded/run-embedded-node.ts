@@ -16,7 +16,6 @@ import { becomeReady, startGrpc, startRegistration } from '../start/registration
 import { startJournalRole } from '../start/storage/journal-role.js';
 import { type EmbeddedBrokerHost, startEmbeddedBroker } from './embedded-broker-role.js';
 import { nodeLogger } from './node-logger.js';
-import { replicateAfterGrowth } from './replicate-after-growth.js';
 
 export type EmbeddedNode = Pick<Node, 'health' | 'metrics' | 'config' | 'clock' | 'tls' | 'facts'>;
 
@@ -91,7 +90,6 @@ async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promis
     startBroker: (...args) => startEmbeddedBroker(host, ...args),
   }).finally(() => standbyLimit.cancel());
   await steps.step(STEPS.ready, {}, () => becomeReady(node, registration));
-  void replicateAfterGrowth(node, meta.client);
   onReady(node);
 }
 

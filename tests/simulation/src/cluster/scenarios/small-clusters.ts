@@ -1,5 +1,5 @@
-// Clusters with two nodes that store the messages. Neither may acknowledge alone, so the loss of one disk is no excuse
-// for a missing message.
+// Clusters with one voter, or with two nodes that store the messages. None may acknowledge on one disk of several, so
+// the loss of one disk is no excuse for a missing message.
 
 import { isFailure } from '@robustmq/mqtt-broker/client/internal';
 import { times } from '../cluster.js';
@@ -7,7 +7,7 @@ import { type ClusterNode, DATA_PATH } from '../cluster-node.js';
 import { NOTICED_MS } from '../fault.js';
 import { form, heal } from '../healing.js';
 import { decommission, expectAdvice, untilReady } from '../operator.js';
-import type { Parts, Scenario, Stage } from './stage.js';
+import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
 
 const addBroker = ({ cluster }: Parts): ClusterNode =>
   Object.assign(cluster.add(['journal', 'broker']), { app: 'broker-only' });
@@ -71,7 +71,29 @@ export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
   'one-of-two-brokers-is-stopped': loseSurvivor('SIGTERM'),
   'lost-one-of-two-brokers-is-deleted': deleteBroker(3, 'lost'),
   'running-one-of-two-brokers-is-deleted': deleteBroker(3, 'running'),
-  'unused-one-of-two-brokers-is-deleted': deleteBroker(3, 'unused'),
+  'unused-one-of-two-brokers-is-deleted': deleteBroker(1, 'unused'),
+  'lost-broker-of-one-voter-is-deleted': deleteBroker(1, 'lost'),
+
+  /** The first broker stores messages alone. After two more have joined, it is not needed for them. */
+  'one-broker-grows-to-three': async (stage) => {
+    const parts = stage.install({ nodes: times(1, 'meta') });
+    const { cluster, traffic } = parts;
+    cluster.node(1).settings = { 'meta.bootstrap': true };
+    const first = addBroker(parts);
+    await form(cluster, 0);
+    await traffic.start();
+    for (const factor of [2, 3]) {
+      await untilReady(cluster, cluster.add(['journal', 'broker']));
+      const isCopied = async () => {
+        const { text } = await first.command('journal replication --no-json', { isQuiet: true });
+        return text.includes(`replication factor ${factor}; all replicas are in place`);
+      };
+      await stage.run.expect(`all messages have ${factor} replicas`, isCopied, WAIT_MS_MAX);
+    }
+    first.hold('power cut');
+    await stage.serves(parts, cluster.with('broker').slice(1));
+    await traffic.finish();
+  },
 
   'one-of-two-brokers-is-replaced': async (stage) => {
     const parts = stage.install({ nodes: times(3, 'meta') });
