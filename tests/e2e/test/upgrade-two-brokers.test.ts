@@ -1,4 +1,4 @@
-// The rolling upgrade of three metadata nodes and two broker-only nodes that store the messages.
+// The rolling upgrade of clusters whose two brokers store the messages.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { cleanUp } from '../src/clients.js';
@@ -68,6 +68,37 @@ afterEach(cleanUp);
     }
     const said = isTwo ? `${PAUSE} while one is down` : 'tolerates 1 node failure';
     await eventually(async () => expect((await run(4, 'status')).text).toContain(said));
+    await feed.endsWhole();
+  },
+  600_000,
+);
+
+(launcher ? it : it.skip)(
+  'with one voter, the messages get a second replica after the last node is upgraded, and keep it in a downgrade',
+  async () => {
+    await using cluster = await ServingTogether.prepare([1, 2, 3]);
+    const start = (node: number, release: { launcher?: string }) => {
+      const roles = node === 1 ? 'meta' : 'journal,broker';
+      return cluster.run(node, { ...PLAINTEXT, roles, 'mqtt.cluster.drain_delay': '0s' }, { peers: [1], ...release });
+    };
+    const restart = async (node: number, release: { launcher?: string }) => {
+      expect(await cluster.end(node, 'SIGTERM')).toBe(0);
+      await start(node, release);
+      await feed.goesOn();
+    };
+    const replication = async () => {
+      const { stdout } = await runCommand(['journal', 'replication', '--json', '--data-path', cluster.pathOf(1)]);
+      return JSON.parse(stdout);
+    };
+
+    await Promise.all([1, 2, 3].map((node) => start(node, { launcher })));
+    const feed = await SteadyFeed.start(cluster.addresses.slice(1), 10);
+    for (const node of [2, 3]) await restart(node, {});
+    expect(await replication()).toMatchObject({ replicationFactor: 1 });
+    await restart(1, {});
+    await eventually(async () => expect(await replication()).toMatchObject({ replicationFactor: 2, done: true }));
+    for (const node of [2, 3, 1]) await restart(node, { launcher });
+    expect(await replication()).toMatchObject({ replicationFactor: 2 });
     await feed.endsWhole();
   },
   600_000,
