@@ -36,7 +36,7 @@ function pair(
   const received: string[] = [];
   const dropped: number[] = [];
   const transports: ClientTransport[] = [];
-  let network: 'open' | 'closed' | 'one way' | 'held up' | 'slow' = 'open';
+  let network: 'open' | 'closed' | 'one way' | 'held up' | 'slow' | 'hung' = 'open';
   const heldUp: (() => void)[] = [];
   /** Bytes that the slow network has not transferred yet. */
   let unsentBytes = 0;
@@ -73,8 +73,10 @@ function pair(
             write(piece);
           });
         }
-      else if (network !== 'one way') write(bytes);
+      else if (network !== 'one way' && network !== 'hung') write(bytes);
     };
+    const writeBack = own.write.bind(own);
+    own.write = (bytes) => (network === 'hung' ? undefined : writeBack(bytes));
     Object.assign(own, { writesDelayReads });
     Object.defineProperty(theirs, 'unsentBytes', { get: () => unsentBytes });
     for (const end of [own, theirs]) {
@@ -475,6 +477,21 @@ describe('A publisher that sends faster than a peer receives', () => {
     };
     expect(await heldAfter(8_000)).toEqual(['waits']);
     expect(await heldAfter(3_000)).toEqual(['waits', 'goes on']);
+  });
+
+  it('resumes within half its keep alive, although the socket of a hung peer still accepts heartbeats', async () => {
+    const { older, network } = await start();
+    const { publisher: withoutKeepAlive, held } = heldPublisher();
+    const publisher = { ...withoutKeepAlive, keepAliveMs: 6_000 };
+    network('hung');
+    for (let n = 0; n < 4; n++)
+      older.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(2_000)), () => {}, { isOwed: true });
+    older.backpressure.backlogFor(publisher, 'at once', { isOwed: true })?.holdIfFull(publisher);
+    for (let i = 0; i < 12; i++) {
+      await settle();
+      clock.advance(250);
+    }
+    expect(held).toEqual(['waits', 'goes on']);
   });
 
   it('stops waiting for an unreachable peer', async () => {
