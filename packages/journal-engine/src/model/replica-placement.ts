@@ -141,6 +141,11 @@ export function countRegistered(replicas: readonly Replica[], nodes: readonly No
   return replicas.filter((replica) => isRegistered(replica, nodes)).length;
 }
 
+/** Counts the replicas whose disks are live or expected to return. */
+export function countExpected(replicas: readonly Replica[], nodes: readonly NodeView[]): number {
+  return replicas.filter((replica) => !hasLeft(replica, nodes)).length;
+}
+
 /**
  * Returns whether the disk is not expected to return. That is the case if any of these holds:
  *   - The disk is unregistered.

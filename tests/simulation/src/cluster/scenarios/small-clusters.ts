@@ -13,8 +13,12 @@ const addBroker = ({ cluster }: Parts): ClusterNode =>
   Object.assign(cluster.add(['journal', 'broker']), { app: 'broker-only' });
 
 /** Returns the two brokers in random order. */
-async function formTwoBrokers(stage: Stage, voters: number): Promise<[Parts, ClusterNode, ClusterNode]> {
-  const parts = stage.install({ nodes: times(voters, 'meta'), ids: stage.prng.pick(['join', 'explicit']) });
+async function formTwoBrokers(
+  stage: Stage,
+  voters: number,
+  ids: 'join' | 'explicit' = stage.prng.pick(['join', 'explicit']),
+): Promise<[Parts, ClusterNode, ClusterNode]> {
+  const parts = stage.install({ nodes: times(voters, 'meta'), ids });
   const [one, other] = [addBroker(parts), addBroker(parts)];
   if (voters === 1) parts.cluster.node(1).settings = { 'meta.bootstrap': true };
   await form(parts.cluster, 0);
@@ -66,6 +70,21 @@ const deleteBroker =
     await traffic.finish();
   };
 
+/** A broker starts again with an empty disk. With one voter, the factor is 2, so its segments have no room for a third. */
+const replaceBroker =
+  (voters: number): Scenario =>
+  async (stage) => {
+    const [parts, lost] = await formTwoBrokers(stage, voters, 'join');
+    const { cluster, traffic } = parts;
+    await traffic.start();
+    const start = lost.hold('power cut');
+    lost.machine.disk.put(DATA_PATH, undefined);
+    start();
+    await untilReady(cluster, lost);
+    await stage.serves(parts);
+    await traffic.finish();
+  };
+
 export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
   'one-of-two-brokers-is-killed': loseSurvivor('SIGKILL'),
   'one-of-two-brokers-is-stopped': loseSurvivor('SIGTERM'),
@@ -73,6 +92,8 @@ export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
   'running-one-of-two-brokers-is-deleted': deleteBroker(3, 'running'),
   'unused-one-of-two-brokers-is-deleted': deleteBroker(1, 'unused'),
   'lost-broker-of-one-voter-is-deleted': deleteBroker(1, 'lost'),
+  'one-of-two-brokers-is-replaced': replaceBroker(3),
+  'broker-of-one-voter-is-replaced': replaceBroker(1),
 
   /** The first broker stores messages alone. After two more have joined, it is not needed for them. */
   'one-broker-grows-to-three': async (stage) => {
@@ -92,20 +113,6 @@ export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
     }
     first.hold('power cut');
     await stage.serves(parts, cluster.with('broker').slice(1));
-    await traffic.finish();
-  },
-
-  'one-of-two-brokers-is-replaced': async (stage) => {
-    const parts = stage.install({ nodes: times(3, 'meta') });
-    const { cluster, traffic } = parts;
-    const lost = stage.prng.pick([addBroker(parts), addBroker(parts)]);
-    await form(cluster, 0);
-    await traffic.start();
-    const start = lost.hold('power cut');
-    lost.machine.disk.put(DATA_PATH, undefined);
-    start();
-    await untilReady(cluster, lost);
-    await stage.serves(parts);
     await traffic.finish();
   },
 
