@@ -41,9 +41,10 @@ afterEach(cleanUp);
     await until(async () => {
       const isCompacted = segmentBytes(disk) > 20 * MiB && segmentBytes(disk) < 24 * MiB;
       leaveFree(join(disk, 'other'), 56 * MiB);
-      return isCompacted && (await health()).includes("clients delete 'old archive'");
+      return isCompacted && (await health()).includes('The log names the largest and the oldest backlog');
     });
     leaveFree(join(disk, 'other'), 72 * MiB); // above the reserve, but appends resume only at 80 MiB
+    await until(async () => (await run('status', '--no-json')).stdout.includes("clients delete 'old archive'"));
     await until(
       async () => JSON.parse((await run('status', '--json')).stdout).backlogs.items[0]?.name === 'old archive',
     );
