@@ -162,6 +162,16 @@ it('a factor that was lowered to 1 follows a new option that equals the earlier 
   expect(await readReplicationPolicy(cluster.meta)).toEqual({ replicationFactor: 3 });
 });
 
+it.each([
+  { risen: 2, option: 3, policy: { replicationFactor: 3 } },
+  { risen: 3, option: 2, policy: { replicationFactor: 3, factorSource: 'nodes' } },
+])('a factor that has risen to $risen follows a new option of $option only upwards', async (row) => {
+  const cluster = await Cluster.filled(3, 3, { replicationFactor: row.risen, isFactorDerived: true });
+  await cluster.request({ replicationFactor: row.risen, factorSource: 'nodes' });
+  await cluster.start(cluster.nodes, { replicationFactor: row.option, isFactorDerived: false });
+  expect(await readReplicationPolicy(cluster.meta)).toEqual(row.policy);
+});
+
 it('with factor 2, continues after the disk of the writer was replaced', async () => {
   const cluster = await Cluster.filled(3, 3, { replicationFactor: 2, rebalanceDelayMs: 1e6 });
   const [writer] = cluster.nodes;

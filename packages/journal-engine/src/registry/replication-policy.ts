@@ -34,12 +34,14 @@ export async function updateReplicationPolicy(
 }
 
 /**
- * Raises a factor of 1 if this node's option was raised since its last start. An option that is merely left over from
- * before the factor was lowered changes nothing.
+ * Raises a factor of 1, or one that was derived from the nodes, if this node's option was raised since its last start.
+ * An option that is merely left over from before the factor was lowered changes nothing.
  */
 export async function applyRaisedOption(meta: MetaClient, before: number | undefined, now: number): Promise<void> {
   if (before === undefined || now <= before) return;
-  await updateReplicationPolicy(meta, (policy) =>
-    policy.replicationFactor === 1 ? { ...policy, replicationFactor: now } : undefined,
-  );
+  await updateReplicationPolicy(meta, ({ factorSource, ...policy }) => {
+    const { replicationFactor = now } = policy;
+    const isRaised = replicationFactor < now && (replicationFactor === 1 || factorSource === 'nodes');
+    return isRaised ? { ...policy, replicationFactor: now } : undefined;
+  });
 }
