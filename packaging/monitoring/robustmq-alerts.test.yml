@@ -176,6 +176,54 @@ tests:
               description: "Run robust-server events to find the clients."
   - interval: 1m
     input_series:
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="retained"}', values: 0x5 1x25 }
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="b",limit="retained"}', values: 0x30 }
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="message_rate"}', values: 0+60x30 }
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="connect_rate"}', values: 0x5 9x25 }
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="quota_message_rate"}', values: 0+60x30 }
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="quota_storage"}', values: 0+60x30 }
+    alert_rule_test:
+      - { alertname: RobustMQLimitReached, eval_time: 5m }
+      - alertname: RobustMQLimitReached
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { limit: retained, severity: warning }
+            exp_annotations:
+              summary: "The limit retained was reached"
+              description: "The log names the client and the setting (docs/reference/limits.md)."
+      - { alertname: RobustMQLimitReached, eval_time: 25m }
+      - { alertname: RobustMQLimitKeepsThrottling, eval_time: 8m }
+      - alertname: RobustMQLimitKeepsThrottling
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { limit: message_rate, severity: warning }
+            exp_annotations:
+              summary: "The limit message_rate has been reached for ten minutes"
+              description: "The log names the client and the setting (docs/reference/limits.md)."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="stored_per_day"}', values: 0x5 1x25 }
+      - { series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="messages_per_second"}', values: 0+60x30 }
+      - { series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="bytes_per_second"}', values: 0x5 9x25 }
+    alert_rule_test:
+      - { alertname: RobustMQQuotaRefuses, eval_time: 5m }
+      - alertname: RobustMQQuotaRefuses
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { quota: customers, limit: stored_per_day, severity: warning }
+            exp_annotations:
+              summary: "The quota customers refused messages or clients at its stored_per_day"
+              description: "Run robust-server quotas list for the accounts (docs/teams.md#quotas)."
+      - { alertname: RobustMQQuotaKeepsThrottling, eval_time: 8m }
+      - alertname: RobustMQQuotaKeepsThrottling
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { quota: customers, limit: messages_per_second, severity: warning }
+            exp_annotations:
+              summary: "The quota customers has throttled clients at its messages_per_second for ten minutes"
+              description: "Run robust-server quotas list for the accounts (docs/teams.md#find-and-stop-a-flood)."
+  - interval: 1m
+    input_series:
       - { series: 'mqtt_sessions_online{job="robustmq",instance="a"}', values: 1000x10 500x10 }
     alert_rule_test:
       - { alertname: RobustMQClientsDisconnected, eval_time: 10m }
