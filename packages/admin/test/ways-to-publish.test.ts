@@ -1,4 +1,4 @@
-// `$delayed/`, Sparkplug certificates and the retain flag work alike for every way to publish.
+// `$delayed/`, Sparkplug certificates, the retain flag and MQTT 5 properties work alike for every way to publish.
 
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ReasonCode } from '@robustmq/mqtt-broker';
@@ -52,7 +52,7 @@ class Server {
     return broker;
   }
 
-  async post({ topicName: topic, ...others }: Sent): Promise<Record<string, unknown>> {
+  async post({ topicName: topic, ...others }: Sent & Record<string, unknown>): Promise<Record<string, unknown>> {
     const response = await fetch(`http://${this.#server.node.addresses.get('http')}/api/v2/publish`, {
       method: 'POST',
       headers: { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
@@ -61,8 +61,8 @@ class Server {
     return { status: response.status, ...Object(await response.json()) };
   }
 
-  command({ topicName, payload, qos, retain }: Sent): ReturnType<ConfiguredServer['run']> {
-    return this.#server.run(`publish ${topicName} ${payload} --qos ${qos}${retain ? ' --retain' : ''}`);
+  command({ topicName, payload, qos, retain }: Sent, flags = ''): ReturnType<ConfiguredServer['run']> {
+    return this.#server.run(`publish ${topicName} ${payload} --qos ${qos}${retain ? ' --retain' : ''}${flags}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -78,7 +78,7 @@ const WAYS: Readonly<Record<string, (server: Server, message: Sent) => Promise<u
     });
     client.disconnect({ reasonCode: ReasonCode.disconnectWithWill });
   },
-  http: (server, message) => server.post(message),
+  http: (server, message) => server.post({ ...message }),
   command: (server, message) => server.command(message),
   embedded: (server, message) => server.broker.publish(message),
 };
@@ -141,4 +141,73 @@ it('The API and the command report a delay, and what the retained limit has done
   expect((await server.command(delayed)).text).toBe('Stored, and will be published to later in 3,600 seconds.');
   const topics = reader.take().map((packet) => packet.type === 'publish' && packet.topicName);
   expect(topics).toEqual(['first', 'passing', 'passing', 'now']);
+});
+
+describe('The properties of a request', () => {
+  let server: Server;
+  beforeAll(async () => {
+    server = await Server.start();
+  });
+  afterAll(() => server[Symbol.asyncDispose]());
+
+  const message = (topicName: string) => ({ topicName, payload: 'defrost', qos: 1, retain: false }) as const;
+  const fields = {
+    messageExpirySeconds: 600,
+    responseTopic: 'replies/7',
+    correlationData: 'job-42',
+    contentType: 'text/plain',
+    userProperties: [
+      { name: 'by', value: 'a=b' },
+      { name: 'by', value: '' },
+    ],
+  };
+  const flags =
+    ' --expiry 10m --response-topic replies/7 --correlation-data job-42 --content-type text/plain' +
+    ' --user-property by=a=b --user-property by=';
+
+  it.each([
+    ['http', '', (topic: string) => server.post({ ...message(topic), ...fields })],
+    ['http', '$delayed/1/', (topic: string) => server.post({ ...message(topic), ...fields })],
+    ['command', '', (topic: string) => server.command(message(topic), flags)],
+  ])('reach the subscriber by %s, with the prefix "%s"', async (way, prefix, send) => {
+    const topic = `commands/${way}/${prefix.length}`;
+    const reader = await server.subscriber(topic);
+    await send(prefix + topic);
+    expect((await reader.receive('publish')).properties).toEqual({
+      messageExpiryInterval: expect.closeTo(600, -2),
+      responseTopic: 'replies/7',
+      correlationData: Buffer.from('job-42'),
+      contentType: 'text/plain',
+      userProperties: [
+        ['by', 'a=b'],
+        ['by', ''],
+      ],
+    });
+  });
+
+  it('may have binary correlation data', async () => {
+    const reader = await server.subscriber('binary');
+    await server.post({ ...message('binary'), correlationData: '/wA=', correlationDataEncoding: 'base64' });
+    expect((await reader.receive('publish')).properties).toEqual({ correlationData: Buffer.of(0xff, 0) });
+  });
+
+  it.each([
+    ['messageExpirySeconds', { messageExpirySeconds: 0 }],
+    ['messageExpirySeconds', { messageExpirySeconds: 2 ** 32 }],
+    ['responseTopic', { responseTopic: 'replies/#' }],
+    ['correlationData', { correlationData: 'not Base64!', correlationDataEncoding: 'base64' }],
+    ['correlationData', { correlationData: '\u00e4'.repeat(32_768) }],
+    ['contentType', { contentType: 'text\n' }],
+    ['userProperties', { userProperties: Array(65).fill({ name: 'a', value: 'b' }) }],
+  ])('are refused with the name of the field %s', async (field, invalid) => {
+    const response = await server.post({ ...message('invalid'), ...invalid });
+    expect(response).toMatchObject({ status: 400, detail: expect.stringContaining(field) });
+  });
+
+  it.each([
+    [' --expiry 600', '--expiry "600" is not a valid duration'],
+    [' --user-property by', 'write NAME=VALUE'],
+  ])('are refused in the command:%s', async (invalid, text) => {
+    expect((await server.command(message('invalid'), invalid)).text).toContain(text);
+  });
 });
