@@ -51,7 +51,9 @@ it('rules and bans are changed as with the commands, and the response names an i
   expect(wrong).toMatchObject({ status: 400, body: { errors: [{ field: 'rules' }] } });
   const rules = ['allow all user=ann #'];
   expect(await api.ask('/authorization/rules', { body: { name: '10-ann', rules } })).toMatchObject(created);
-  expect((await api.ask('/authorization/rules')).body.items).toEqual([{ name: '10-ann', rules }]);
+  expect((await api.ask('/authorization/rules')).body.items).toEqual([
+    { name: '10-ann', rules, revision: expect.any(Number) },
+  ]);
 
   const ban = { kind: 'address', value: '10.0.0.0/8' };
   expect(await api.ask('/bans', { body: { ...ban, durationSeconds: 60, reason: 'scanner' } })).toMatchObject(created);

@@ -75,8 +75,8 @@ const ACCESS = {
   'GET /authorization/rules': checked(api.RuleSetList, {
     rulesFromConfigFile: ['allow all public/#'],
     items: [
-      { name: '10-devices', rules: ['deny all plant/secret/#', 'allow publish user=garden garden/#'] },
-      { name: '20-apps', rules: ['allow subscribe user=billing meter/#'] },
+      { name: '10-devices', rules: ['deny all plant/secret/#', 'allow publish user=garden garden/#'], revision: 7 },
+      { name: '20-apps', rules: ['allow subscribe user=billing meter/#'], revision: 9 },
     ],
     decisionIfNoRuleMatches: 'deny',
     deniesOnceAnyRuleExists: false,

@@ -3,6 +3,10 @@
 import * as z from 'zod';
 import { listOf, nodeId, Preview, Result, Role, timestamp, unreachableNodes } from './common-fields.js';
 
+const revision = z
+  .number()
+  .describe('Changes whenever the item is written. To change only this revision, send it in quotes as `If-Match`.');
+
 export const User = z.object({
   username: z.string(),
   role: Role.optional().describe('The role in the dashboard and the API. Without one, the user has only MQTT access.'),
@@ -18,6 +22,7 @@ export type UserList = z.infer<typeof UserList>;
 export const RuleSet = z.object({
   name: z.string().describe('Rule sets are evaluated in name order.'),
   rules: z.array(z.string()).describe('In evaluation order. The first matching rule applies.'),
+  revision,
 });
 export type RuleSet = z.infer<typeof RuleSet>;
 

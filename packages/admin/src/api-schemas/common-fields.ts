@@ -137,6 +137,7 @@ export const ERRORS = {
   CONFLICT: { status: 409, title: 'The request conflicts with the current state' },
   NOT_REWINDABLE: { status: 409, title: 'The client cannot be rewound' },
   NODE_STILL_REGISTERED: { status: 409, title: 'The registration of the node has not expired yet' },
+  PRECONDITION_FAILED: { status: 412, title: 'The item does not have the expected revision' },
   REQUEST_TOO_LARGE: { status: 413, title: 'The request is too large' },
   UNSUPPORTED_MEDIA_TYPE: { status: 415, title: 'The content type must be JSON' },
   TOO_MANY_REQUESTS: { status: 429, title: 'Too many requests' },

@@ -75,7 +75,15 @@ export function describeApi({ prefix, routes, schemas: exported, errorSchema }: 
   };
 }
 
-function describeInput({ method, path, input, previewOutput }: Route, { written, refTo }: Schemas): object {
+const CONDITIONS = [
+  ['If-Match', 'A header with the `revision` in quotes. If the item has another, the response is 412.'],
+  ['If-None-Match', 'A header. With `*`, the response is 412 if the item exists.'],
+] as const;
+
+function describeInput(
+  { method, path, input, previewOutput, hasRevision }: Route,
+  { written, refTo }: Schemas,
+): object {
   const { properties = {}, required = [] } = written(input);
   const isInPath = (name: string) => path.includes(`{${name}}`);
   const ids = Object.entries(properties).filter(([name]) => isInPath(name));
@@ -95,6 +103,9 @@ function describeInput({ method, path, input, previewOutput }: Route, { written,
       .map(([name]) => parameter(name, { type: 'string', description: idInQuery })),
     ...(hasBody(method) ? [] : fields.map(([name, schema]) => parameter(name, schema))),
     ...(previewOutput === undefined ? [] : [parameter('dryRun', dryRun)]),
+    ...(hasRevision && method !== 'GET' ? CONDITIONS : []).map(([name, description]) =>
+      parameter(name, { type: 'string', description }, 'header'),
+    ),
   ];
   if (!hasBody(method)) return { parameters };
   const needed = required.filter((name) => !isInPath(name));

@@ -26,6 +26,8 @@ const SETS_READ_MAX = 500;
 /** An error explains at most this many defeated deny rules. */
 const DEFEATS_MAX = 5;
 
+type NamedRules = Omit<RuleSet, 'revision'>;
+
 const name = z.string().describe('The name of the rule set.');
 
 export const listRuleSets = defineOperation({
@@ -40,7 +42,7 @@ export const listRuleSets = defineOperation({
     const { meta } = context;
     const { acl } = await mqttSettingsOf(context);
     const store = new AccessStore(await meta());
-    const sets = (await store.rules()).map((set) => ({ name: set.name, rules: [...set.rules] }));
+    const sets = await store.ruleSets();
     const decision = defaultDecision(acl, await storedRulesOf(store));
     return {
       ...pageOf(sets, page, (set) => set.name),
@@ -59,8 +61,7 @@ const getRuleSet = itemOperation(listRuleSets, {
 });
 
 async function findRuleSet(id: { name: string }, { meta }: Context<'metadata'>): Promise<RuleSet | undefined> {
-  const rules = await new AccessStore(await meta()).ruleSet(id.name);
-  return rules && { name: id.name, rules: [...rules] };
+  return new AccessStore(await meta()).ruleSet(id.name);
 }
 
 export const setRuleSet = defineOperation({
@@ -68,6 +69,7 @@ export const setRuleSet = defineOperation({
     'Adds or replaces a set of access rules. If an earlier rule defeats one of its deny rules, the set is stored, and the response is 409',
   method: 'PUT',
   path: '/authorization/rules/{name}',
+  hasRevision: true,
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({
@@ -83,7 +85,9 @@ export const setRuleSet = defineOperation({
     await checkRules(set, context);
     const warnings = await warningsOf(set, context);
     const defeated = await defeatedIn(set, context);
-    await new AccessStore(await context.meta()).setRules(set.name, set.rules).catch(asInvalidField('rules'));
+    await new AccessStore(await context.meta())
+      .replaceRules(set.name, set.rules, context.precondition)
+      .catch(asInvalidField('rules'));
     if (defeated.length > 0) {
       // A script that sees a success would take the access for revoked.
       await context.audit(describeChange(set));
@@ -103,14 +107,16 @@ const createRuleSet = defineOperation({
   method: 'POST',
   path: '/authorization/rules',
   status: 201,
-  preview: (set, context) => assertNew(set, context).then(() => previewRules(set, context)),
-  run: (set, context) => assertNew(set, context).then(() => setRuleSet.run(set, context)),
+  hasRevision: false,
+  preview: (set, context) => previewRules(set, onlyIfNew(set, context)),
+  run: (set, context) => setRuleSet.run(set, onlyIfNew(set, context)),
 });
 
 export const deleteRuleSet = defineOperation({
   summary: 'Removes a set of access rules',
   method: 'DELETE',
   path: '/authorization/rules/{name}',
+  hasRevision: true,
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({ name }),
@@ -118,37 +124,42 @@ export const deleteRuleSet = defineOperation({
   preview: async (input, context) => {
     const set = await findRuleSet(input, context);
     if (set === undefined) throw noRuleSet(input.name);
+    context.precondition(set.revision);
     const effect = await tryRules({ name: set.name, rules: [] }, context);
     const message = `The rule set ${set.name} would be deleted, with ${plural(set.rules.length, 'rule')}. ${effect.message}`;
     return { ...effect, message, wouldDelete: { ...effect.wouldDelete, accessRules: set.rules.length } };
   },
   run: async (input, context) => {
     const warnings = await warningsOf({ name: input.name, rules: [] }, context);
-    if ((await new AccessStore(await context.meta()).removeRules(input.name)) === 'unknown')
-      throw noRuleSet(input.name);
+    await new AccessStore(await context.meta()).replaceRules(input.name, undefined, (revision) => {
+      if (revision === undefined) throw noRuleSet(input.name);
+      context.precondition(revision);
+    });
     return { message: `Rule set ${input.name} removed.`, warnings };
   },
   audit: (input) => `removed the rule set ${input.name}`,
 });
 
-const describeChange = ({ name, rules }: RuleSet): string =>
+const describeChange = ({ name, rules }: NamedRules): string =>
   `set the rule set ${name}: ${rules.length === 0 ? 'none' : rules.join('; ')}`;
 
 const noRuleSet = (set: string) => notFound(`Rule set ${set} not found.`);
 
-/** Errors: CONFLICT. */
-async function assertNew(set: RuleSet, context: Context<'metadata'>): Promise<void> {
-  if ((await findRuleSet(set, context)) !== undefined)
-    throw conflict(`Rule set ${set.name} exists.`, 'To replace it, use PUT.');
-}
+const onlyIfNew = (set: NamedRules, context: Context<'cluster'>): Context<'cluster'> => ({
+  ...context,
+  precondition: (revision) => {
+    if (revision !== undefined) throw conflict(`Rule set ${set.name} exists.`, 'To replace it, use PUT.');
+  },
+});
 
-async function previewRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit<RuleSetPreview, 'dryRun'>> {
+async function previewRules(set: NamedRules, context: Context<'cluster'>): Promise<Omit<RuleSetPreview, 'dryRun'>> {
   await checkRules(set, context);
+  context.precondition((await findRuleSet(set, context))?.revision);
   return tryRules(set, context);
 }
 
 /** Errors: INVALID_REQUEST, UNAVAILABLE. */
-async function checkRules(set: RuleSet, { meta, cluster }: Context<'cluster'>): Promise<void> {
+async function checkRules(set: NamedRules, { meta, cluster }: Context<'cluster'>): Promise<void> {
   const store = new AccessStore(await meta());
   await store.checkRules(set.name, []).catch(asInvalidField('name'));
   await store.checkRules(set.name, set.rules).catch(asInvalidField('rules'));
@@ -177,7 +188,7 @@ async function storedRulesOf(store: AccessStore): Promise<StoredRules> {
 }
 
 /** To be called before the change. */
-async function warningsOf(change: RuleSet, context: Context<'cluster'>): Promise<string[] | undefined> {
+async function warningsOf(change: NamedRules, context: Context<'cluster'>): Promise<string[] | undefined> {
   const { acl } = await mqttSettingsOf(context);
   const store = new AccessStore(await context.meta());
   const after = change.rules.length > 0 || (await store.hasRules(change.name)) ? 'some' : 'none';
@@ -189,7 +200,7 @@ async function warningsOf(change: RuleSet, context: Context<'cluster'>): Promise
 }
 
 /** Explains the deny rules of the set that an earlier rule defeats. */
-async function defeatedIn(set: RuleSet, context: Context<'cluster'>): Promise<string[]> {
+async function defeatedIn(set: NamedRules, context: Context<'cluster'>): Promise<string[]> {
   if (!set.rules.some((rule) => rule.includes('deny'))) return [];
   const store = new AccessStore(await context.meta());
   const isLarge = (await store.count('rule sets')) > SETS_READ_MAX;
@@ -198,7 +209,7 @@ async function defeatedIn(set: RuleSet, context: Context<'cluster'>): Promise<st
 }
 
 /** Evaluates the rules on every node against that node's clients. */
-async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit<RuleSetPreview, 'dryRun'>> {
+async function tryRules(set: NamedRules, context: Context<'cluster'>): Promise<Omit<RuleSetPreview, 'dryRun'>> {
   const { answers, missing } = await context.cluster.query('try rules', { ...set, limit: CHANGES_MAX });
   const changesOf = (change: 'lost' | 'gained') =>
     answers.flatMap(({ node: nodeId, [change]: changes }) =>

@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import * as z from 'zod';
 import { ALL_ITEMS, type UnreachableNode } from '../api-schemas/common-fields.js';
 import { type Context, defineOperation, type Needs, type Operation } from './operation.js';
 import { requireItem } from './operation-error.js';
@@ -31,6 +31,7 @@ export function itemOperation<Level extends Needs, Input extends z.ZodObject, Ou
     path: [list.path, ...segments].join('/'),
     role: list.role,
     needs: list.needs,
+    hasRevision: output instanceof z.ZodObject && 'revision' in output.shape,
     input,
     output,
     run: async (id, context) => {

@@ -2,6 +2,7 @@
 // output. run-operation.ts is its only caller.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { Precondition } from '@robustmq/mqtt-broker/access';
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Config } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
@@ -57,6 +58,8 @@ export type Services<Level extends Needs> = {
 
 export type Context<Level extends Needs> = Services<Level> & {
   readonly caller: Caller;
+  /** The caller's condition, for an operation with `hasRevision`. Errors: PRECONDITION_FAILED. */
+  readonly precondition: Precondition;
   /**
    * Writes an audit entry at once, for an effect that may be interrupted or that ends the process. Never rejects: a
    * failure becomes a warning of the result.
@@ -87,6 +90,11 @@ export interface Operation<
   readonly status?: 201 | 202;
   /** The schema of an output with `replaced: true`, which has the status 200. */
   readonly replacedOutput?: z.ZodType;
+  /**
+   * Whether the path names an item with a revision. A GET returns it as `revision`. A change and its preview must
+   * apply `precondition` of their context.
+   */
+  readonly hasRevision?: boolean;
   /** The minimum role. */
   readonly role: Role;
   readonly needs: Level;

@@ -1,5 +1,6 @@
 // Runs an operation: checks the role, validates the input, applies the effect and writes the audit entry.
 
+import type { Precondition } from '@robustmq/mqtt-broker/access';
 import type { z } from 'zod';
 import type { Result, Role } from '../api-schemas/index.js';
 import { type AuditKind, AuditLog } from './audit-log.js';
@@ -10,6 +11,8 @@ import { invalidField, invalidInput, OperationError } from './operation-error.js
 export interface Invocation<Level extends Needs> {
   readonly services: Services<Level>;
   readonly caller: Caller;
+  /** By default, a change applies to any revision. */
+  readonly precondition?: Precondition | undefined;
 }
 
 /** Errors: OperationError, and those of the services; asOperationError() converts them. */
@@ -44,7 +47,10 @@ export async function previewOperation<Of extends Operation>(
 }
 
 /** Adds a warning to `failures` for each audit entry that cannot be written. */
-function contextOf({ services, caller }: Invocation<Needs>, failures = new Set<string>()): Context<Needs> {
+function contextOf(
+  { services, caller, precondition = () => {} }: Invocation<Needs>,
+  failures = new Set<string>(),
+): Context<Needs> {
   const author = { who: caller.name, from: caller.address };
   const write = async (what: string, kind?: AuditKind): Promise<void> =>
     new AuditLog(await services.meta(), services.clock).add({ ...author, what }, kind);
@@ -57,7 +63,7 @@ function contextOf({ services, caller }: Invocation<Needs>, failures = new Set<s
       facts.auditFailures = (facts.auditFailures ?? 0) + 1;
       log.error({ ...author, what }, warning);
     });
-  return { ...services, caller, audit, auditFirst: write };
+  return { ...services, caller, precondition, audit, auditFirst: write };
 }
 
 /** Errors: INVALID_REQUEST. */

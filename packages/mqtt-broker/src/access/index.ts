@@ -4,7 +4,7 @@
 export { type PreSharedKeys, parsePskFile } from '../network/transport/pre-shared-keys.js';
 export type { Loss } from '../storage/losses/data-loss-record.js';
 export { LossStore } from '../storage/losses/loss-store.js';
-export { AccessStore, type User } from './access-store.js';
+export { AccessStore, type Precondition, type User } from './access-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
 export { buildAclRule, publishPermission, type RuleFields } from './acl-rule-builder.js';
 export { withoutShadowed } from './acl-rule-warnings.js';
