@@ -8,12 +8,13 @@ import { Warnings } from './error-text.js';
 const SHOWN_MAX = 8;
 
 /** Returns the request that stores a rule set, or deletes it if it has no rules. */
-export const ruleSetRequest = ({ name, rules }: RuleSet): [Method, string, object] =>
+export const ruleSetRequest = ({ name, rules }: Omit<RuleSet, 'revision'>): [Method, string, object] =>
   rules.length > 0
     ? ['PUT', '/authorization/rules/{name}', { name, rules }]
     : ['DELETE', '/authorization/rules/{name}', { name }];
 
-export const previewRuleSet = (set: RuleSet): Promise<RuleSetPreview> => dryRun(...ruleSetRequest(set));
+export const previewRuleSet = (set: Omit<RuleSet, 'revision'>): Promise<RuleSetPreview> =>
+  dryRun(...ruleSetRequest(set));
 
 /** What a rule change would delete, and which clients it would allow or deny. */
 export const RulePreview = ({ preview }: { readonly preview: RuleSetPreview }): JSX.Element => (

@@ -15,7 +15,13 @@ export class RequestError extends Error {
   }
 }
 
-interface RequestOptions {
+/** Makes the server refuse a change if the item is not as the page shows it. */
+export interface Condition {
+  /** The revision that the user has seen, or `none` if the item must not exist. */
+  readonly revision?: number | 'none';
+}
+
+interface RequestOptions extends Condition {
   readonly dryRun?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
@@ -27,14 +33,18 @@ export const post = <Body = Result>(path: string, input: object = {}): Promise<B
   requestJson('POST', path, input);
 
 /** Makes a change. Resolves to its result and warnings, for display. */
-export async function change(method: Method, path: string, input: object = {}): Promise<string> {
-  const { message, warnings = [] } = await requestJson<Result>(method, path, input);
+export async function change(method: Method, path: string, input: object = {}, condition?: Condition): Promise<string> {
+  const { message, warnings = [] } = await requestJson<Result>(method, path, input, condition);
   return [message, ...warnings.map(asWarning)].join(' ');
 }
 
 /** Asks what a change would do. */
-export const dryRun = <Body = Preview>(method: Method, path: string, input: object = {}): Promise<Body> =>
-  requestJson(method, path, input, { dryRun: true });
+export const dryRun = <Body = Preview>(
+  method: Method,
+  path: string,
+  input: object = {},
+  condition?: Condition,
+): Promise<Body> => requestJson(method, path, input, { ...condition, dryRun: true });
 
 export interface ListPage {
   readonly items: readonly unknown[];
@@ -63,13 +73,17 @@ export async function request(
   method: Method,
   path: string,
   input: object,
-  { dryRun: isDryRun = false, signal }: RequestOptions = {},
+  { dryRun: isDryRun = false, signal, revision }: RequestOptions = {},
 ): Promise<Response> {
   const { url, body } = httpRequest({ method, path }, input, { dryRun: isDryRun });
   const response = await fetch(url, {
     method,
     // Without x-requested-with, a 401 requests Basic authentication and the browser opens its own login dialog.
-    headers: { 'x-requested-with': 'fetch', ...(method !== 'GET' && { 'content-type': 'application/json' }) },
+    headers: {
+      'x-requested-with': 'fetch',
+      ...(method !== 'GET' && { 'content-type': 'application/json' }),
+      ...(revision !== undefined && (revision === 'none' ? { 'if-none-match': '*' } : { 'if-match': `"${revision}"` })),
+    },
     body: body === undefined ? null : JSON.stringify(body),
     signal: signal ?? null,
   }).catch((error: Error) => {

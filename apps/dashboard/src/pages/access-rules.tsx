@@ -43,7 +43,10 @@ type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
 
 /** The form for a new rule. The first submit previews the affected clients, and the second adds the rule. */
 function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
-  const [previewed, setPreviewed] = useState<{ readonly set: RuleSet; readonly preview: RuleSetPreview }>();
+  const [previewed, setPreviewed] = useState<{
+    readonly set: Omit<RuleSet, 'revision'>;
+    readonly preview: RuleSetPreview;
+  }>();
   const act = async (form: FormData): Promise<string | undefined> => {
     const name = fieldValue(form, 'name') ?? NEW_SET;
     const before = sets.find((one) => one.name === name)?.rules ?? [];
