@@ -36,6 +36,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
     const rounds = new RetentionScheduler({ retentionIntervalMs: 1, segmentAgeMs: 1, compactSegmentAgeMs: 1 }, {
       ...deps,
       trimmer: { enforce: fails },
+      disks: { all: [] },
     } as never);
     return () => rounds.rounds.runOnce();
   },

@@ -65,12 +65,15 @@ export class SegmentFlusher {
   #timer: Timer | undefined;
   #scheduled = false;
   #checkpointedAtMs: number;
+  /** The count of removed segments at the last eraseWal(). Unknown after a restart, which may have preceded one. */
+  #erasedAtRemovals: number | undefined;
   checkpoints = 0;
 
   constructor(options: SegmentFlusherOptions, deps: SegmentFlusherDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#checkpointedAtMs = deps.clock.now();
+    this.#erasedAtRemovals = deps.wal.firstSequence === 0 ? 0 : undefined;
   }
 
   /** Schedules a flush for a segment with unwritten batches. */
@@ -102,10 +105,29 @@ export class SegmentFlusher {
     return this.#exclusively(async () => {
       await wal.removeRecycledFiles(); // first, because the checkpoint needs space
       // A new file needs space, whereas the current one may have room for the trims that free some.
-      const isEnded = state.reserveRefusal() === undefined && wal.endLargeFile();
-      if (!isEnded && !wal.hasFullFiles) return;
+      if (state.reserveRefusal() === undefined && wal.hasLargeFile) wal.endFile();
+      else if (!wal.hasFullFiles) return;
       await this.#checkpoint();
       await wal.removeRecycledFiles();
+    });
+  }
+
+  /**
+   * Replaces all files of the WAL if a segment has been deleted since the last time. A checkpoint leaves its records in
+   * them, and a quiet node would not overwrite them for months.
+   */
+  eraseWal(): Promise<void> {
+    const { wal, files, state } = this.#deps;
+    return this.#exclusively(async () => {
+      const { removedSegments } = files;
+      if (removedSegments === this.#erasedAtRemovals || state.refusal()) return;
+      await wal.removeRecycledFiles(); // first, so that the new file is not a recycled one
+      wal.endFile();
+      // The checkpoint releases the old file only if the new one has begun.
+      await wal.appendDurably(WAL_KIND.fence, [encodeFences([])]);
+      await this.#checkpoint();
+      await wal.removeRecycledFiles();
+      this.#erasedAtRemovals = removedSegments;
     });
   }
 

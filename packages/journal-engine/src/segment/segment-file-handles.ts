@@ -81,6 +81,8 @@ export class DirectoryFiles implements SegmentFiles {
   /** The first sync failure. All later syncs fail with it. */
   #failure: { readonly cause: unknown } | undefined;
   #isClosed = false;
+  /** Grows whenever a file with records is deleted. */
+  removedSegments = 0;
 
   private constructor(disk: Disk, directory: string, options: DirectoryFilesOptions) {
     this.#disk = disk;
@@ -180,7 +182,9 @@ export class DirectoryFiles implements SegmentFiles {
 
   async remove(names: readonly string[]): Promise<void> {
     const { beforeRemoval } = this.#options;
-    if (beforeRemoval && names.some((name) => name.endsWith('.log') && this.holds(name))) await beforeRemoval();
+    const segments = names.filter((name) => name.endsWith('.log') && this.holds(name)).length;
+    if (beforeRemoval && segments > 0) await beforeRemoval();
+    this.removedSegments += segments;
     for (const name of names) {
       await this.#forget(name);
       await this.#removeFile(this.#path(name));

@@ -1,0 +1,78 @@
+// Removes a customer as the manual says, and searches the data directories for its messages. Mostly waits.
+
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, expect, it } from '@jest/globals';
+import { cleanUp, cleanups, connect } from '../src/clients.js';
+import { eventually } from '../src/eventually.js';
+import { blocksIn, commandsIn } from '../src/manual.js';
+import { repositoryRoot, runCommand } from '../src/server-process.js';
+import { ServingTogether } from '../src/serving-together.js';
+
+afterEach(cleanUp);
+
+const PAGE = 'docs/teams.md';
+const NODES = [1, 2, 3];
+const OTHER_STREAM = '[streams.other]\nfilter = "other/#"\n';
+
+async function filesWith(text: string, directory: string) {
+  const found: string[] = [];
+  for (const name of await readdir(directory, { recursive: true })) {
+    // A directory, a socket or a file that was just deleted has no content.
+    const content = await readFile(join(directory, name)).catch(() => Buffer.alloc(0));
+    if (content.includes(text)) found.push(name);
+  }
+  return found;
+}
+
+it("ten minutes after a customer's removal, no node has a payload of its stream", async () => {
+  const cluster = await ServingTogether.start(NODES);
+  cleanups.push(() => cluster[Symbol.asyncDispose]());
+  const file = join(cluster.directory, 'cluster.toml');
+  const run = async (args: string[], input = '') => {
+    const { code, stdout, stderr } = await runCommand([...args, '--data-path', cluster.pathOf(1)], { input });
+    expect({ args, code, text: stdout + stderr }).toMatchObject({ code: 0 });
+    return stdout;
+  };
+  const typed = (start: string) => {
+    const line = commandsIn(repositoryRoot, PAGE).find((one) => one.startsWith(`robust-server ${start}`)) ?? '';
+    return run(line.replaceAll("'", '').replace('cluster.toml', file).split(' ').slice(1));
+  };
+  const apply = async (streams: string) => {
+    await writeFile(file, streams + OTHER_STREAM);
+    await typed('config apply cluster.toml --yes');
+    await eventually(async () => expect(await run(['status', '--no-json'])).not.toMatch(/change is pending/));
+  };
+  const stream = blocksIn(repositoryRoot, PAGE).find(({ text }) => text.startsWith('[streams.acme]'))?.text ?? '';
+  await apply(stream);
+  await run(['queues', 'add', 'acme-mail', '--filter', 'acme/mail/#', '--any-consumer']);
+  const password = 'the password of the test';
+  const login = async (name: string, node: number) => {
+    await run(['users', 'add', name, '--yes'], password);
+    return await connect(cluster.urlOf(node), {
+      clientId: name,
+      username: name,
+      password,
+      clean: false,
+      reconnectPeriod: 0,
+    });
+  };
+  const [device, other] = [await login('acme-pump', 2), await login('other-pump', 3)];
+  await device.subscribeAsync('acme/#', { qos: 1 });
+  await other.subscribeAsync('acme/pump/#', { qos: 2 });
+  for (let index = 0; index < 200; index++)
+    await device.publishAsync(`acme/pump/${index}`, `PRIVATE-${index}`, { qos: index % 2 ? 1 : 2 });
+  await device.publishAsync('acme/mail/1', 'PRIVATE-job', { qos: 1 });
+  await device.publishAsync('acme/state', 'a retained message', { qos: 1, retain: true });
+  await other.publishAsync('other/pump', 'KEPT', { qos: 1 });
+  for (const node of NODES)
+    await eventually(async () => expect(await filesWith('PRIVATE-', cluster.pathOf(node))).not.toEqual([]));
+
+  for (const start of ['users delete', 'clients delete', 'retained delete', 'queues delete', 'queues dismiss'])
+    await typed(start);
+  await apply(stream.replace('"30d"', '"1s"'));
+  await apply('');
+  const polling = { intervalMs: 5_000, timeoutMs: 600_000 };
+  await eventually(async () => expect(await filesWith('PRIVATE-', cluster.directory)).toEqual([]), polling);
+  expect(await run(['streams', 'read', 'other', '--from', 'earliest', '--no-json'])).toMatch(/KEPT/);
+}, 780_000);
