@@ -31,7 +31,7 @@ it("ten minutes after a customer's removal, no node has a payload of its stream"
   const file = join(cluster.directory, 'cluster.toml');
   const run = async (args: string[], input = '') => {
     const { code, stdout, stderr } = await runCommand([...args, '--data-path', cluster.pathOf(1)], { input });
-    expect({ args, code, text: stdout + stderr }).toMatchObject({ code: 0 });
+    if (code !== 0) throw new Error(`${args.join(' ')} exited with ${code}: ${stdout}${stderr}`);
     return stdout;
   };
   const typed = (start: string) => {
@@ -45,7 +45,7 @@ it("ten minutes after a customer's removal, no node has a payload of its stream"
   };
   const stream = blocksIn(repositoryRoot, PAGE).find(({ text }) => text.startsWith('[streams.acme]'))?.text ?? '';
   await apply(stream);
-  await run(['queues', 'add', 'acme-mail', '--filter', 'acme/mail/#', '--any-consumer']);
+  await run(['queues', 'add', 'acme-mail', '--filter', 'acme/mail/#', '--any-consumer', '--max-deliveries', '1']);
   const password = 'the password of the test';
   const login = async (name: string, node: number) => {
     await run(['users', 'add', name, '--yes'], password);
@@ -62,7 +62,17 @@ it("ten minutes after a customer's removal, no node has a payload of its stream"
   await other.subscribeAsync('acme/pump/#', { qos: 2 });
   for (let index = 0; index < 200; index++)
     await device.publishAsync(`acme/pump/${index}`, `PRIVATE-${index}`, { qos: index % 2 ? 1 : 2 });
-  await device.publishAsync('acme/mail/1', 'PRIVATE-job', { qos: 1 });
+  const worker = await connect(cluster.urlOf(1), {
+    username: 'other-pump',
+    password,
+    protocolVersion: 5,
+    customHandleAcks: (_topic, _payload, _packet, acknowledge) => acknowledge(0x80),
+  });
+  await worker.subscribeAsync('$share/acme-mail/acme/mail/#', { qos: 1 });
+  await device.publishAsync('acme/mail/1', 'a job that fails', { qos: 1 });
+  await eventually(async () => expect(await run(['queues', 'dead-letters', 'acme-mail'])).toMatch('acme/mail/1'));
+  await worker.endAsync();
+  await device.publishAsync('acme/mail/2', 'PRIVATE-job', { qos: 1 });
   await device.publishAsync('acme/state', 'a retained message', { qos: 1, retain: true });
   await other.publishAsync('other/pump', 'KEPT', { qos: 1 });
   for (const node of NODES)
