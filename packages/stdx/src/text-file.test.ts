@@ -1,12 +1,19 @@
+import { resolve } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { decodePem, decodeText, TextError } from './text-file.js';
+import { decodePem, decodeText, readPemFile, TextError } from './text-file.js';
 
 const TEXT = '# Türen\r\nbob = "Grüße 🚪"\n';
 
 function utf16be(text: string): Buffer {
   return Buffer.from(text, 'utf16le').swap16();
 }
+
+it('names the absolute path of a missing PEM file', async () => {
+  await expect(readPemFile('missing.pem')).rejects.toMatchObject({
+    message: expect.stringContaining(resolve('missing.pem')),
+  });
+});
 
 describe('A text file', () => {
   it.each([

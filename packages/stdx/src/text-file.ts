@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { pemOfDer } from './pem-validity.js';
 
 const UTF8_MARK = Buffer.from([0xef, 0xbb, 0xbf]);
@@ -31,10 +32,11 @@ export function readTextFileSync(path: string): string {
 
 /**
  * Reads a PEM file and normalizes it for OpenSSL. Only the ASCII blocks matter, so the text around them may be in any
- * encoding. A DER certificate or revocation list is converted to PEM. Rejects with the system error.
+ * encoding. A DER certificate or revocation list is converted to PEM. Rejects with the system error, which
+ * has the absolute path, because a relative one is easily taken to start at the configuration file.
  */
 export async function readPemFile(path: string): Promise<Buffer> {
-  return decodePem(await readFile(path));
+  return decodePem(await readFile(resolve(path)));
 }
 
 export function decodePem(bytes: Buffer): Buffer {

@@ -2,6 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { errorMessage } from './coded-error.js';
 import { mistakeInCertificates, mistakeInPair, type NamedPem } from './pem-mistakes.js';
@@ -46,7 +47,7 @@ export function readTlsFilesSync(files: TlsFiles, table?: string): TlsPem {
   const read = (name: keyof TlsFiles): NamedPem | undefined => {
     const file = files[name];
     try {
-      return file === undefined ? undefined : { file, pem: decodePem(readFileSync(file)) };
+      return file === undefined ? undefined : { file, pem: decodePem(readFileSync(resolve(file))) };
     } catch (error) {
       throw unreadable(name, table, error);
     }
