@@ -179,6 +179,10 @@ it.each([
   '/traces/a/download',
 ])('%s does not exist', async (path) => expect(await get(path)).toMatchObject({ status: 404, code: 'NOT_FOUND' }));
 
+it('lists the address to which a listener is bound', async () => {
+  expect((await get('/listeners')).items).toContainEqual({ protocol: 'mqtt', url: 'mqtt://0.0.0.0:1883' });
+});
+
 it('suggests the route for a path of EMQX', async () => {
   expect(await get('/mqtt/retainer/messages')).toMatchObject({
     status: 404,

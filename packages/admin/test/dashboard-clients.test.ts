@@ -138,8 +138,8 @@ it('the diagnosis names the reason and a remedy', async () => {
   await there?.idle();
   const away = await api.why({ clientId: 'hub', action: 'receive', topic: 'garden/valve' });
   expect(away).toMatchObject({
-    message: 'Delivery to hub is delayed: it is offline.',
-    checks: [{ result: 'passed' }, { result: 'pending' }],
+    message: 'hub is offline, and nothing is queued for it.',
+    checks: [{ result: 'passed' }, { result: 'pending' }, { name: 'Queue' }],
   });
   expect(away.recentEvents[0]).toMatchObject({ type: 'disconnected' });
 
@@ -165,7 +165,7 @@ it('the diagnosis names the reason and a remedy', async () => {
   expect((await api.why({ clientId: 'ghost', action: 'receive', topic: 'a' })).message).toMatch(
     /^ghost is not connected/,
   );
-  expect((await api.why({ action: 'receive' })).errors).toEqual([{ field: 'topic', message: 'the topic is required' }]);
+  expect((await api.why({ action: 'receive' })).errors).toEqual([{ field: 'topic', message: 'Specify a topic.' }]);
   const { body: diagnosis } = await api.call(getDiagnosis, { action: 'publish', clientId: 'sensor', topic: 'x/y' });
   expect(formatDiagnosis(diagnosis).slice(0, 4)).toEqual([
     'sensor may not publish to x/y.',
@@ -217,6 +217,20 @@ it('"why" reports the expired messages of an offline client, which are not recor
   });
 });
 
+it('"why" does not call a queue with an unacknowledged message empty', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const door = await api.broker.connect({ clientId: 'door', ...KEPT });
+  await door.subscribe('command', { qos: 1 });
+  await api.ask('/publish', { body: { topic: 'command', payload: 'open', qos: 1 } });
+  await door.receive('publish');
+  door.disconnect();
+  await api.broker.idle();
+  expect((await api.why({ action: 'receive', clientId: 'door', topic: 'command' })).message).toBe(
+    'Delivery to door is delayed: it is offline.',
+  );
+});
+
 it('"why" warns that new rules will delete the queue of an offline client', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
@@ -228,7 +242,7 @@ it('"why" warns that new rules will delete the queue of an offline client', asyn
   const why = async (topic: string) =>
     (await api.call(getDiagnosis, { action: 'receive', clientId: 'reader', topic })).body;
   await test.broker.reconfigure({ rules: ['allow all garden/lamp'], limits: {} });
-  expect((await why('garden/lamp')).message).toBe('Delivery to reader is delayed: it is offline.');
+  expect((await why('garden/lamp')).message).toBe('reader is offline, and nothing is queued for it.');
   expect(await why('garden/valve')).toMatchObject({
     message: expect.stringMatching(/may not read garden\/valve.*before it reconnects/),
     recommendations: [{ command: 'robust-server acls list' }, { command: expect.stringContaining('acls add') }],

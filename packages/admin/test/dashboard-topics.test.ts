@@ -115,13 +115,15 @@ it('a publish reports which clients received the message, will receive it, or di
   expect(await api.ask('/publish', { body: { topic: 'a/'.repeat(300) } })).toMatchObject({ status: 400 });
 });
 
-it('a message that only a viewer receives is not reported as undelivered', async () => {
+it('a message that only a viewer receives is reported as neither delivered nor discarded', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const say = async (topic: string) => (await api.ask('/publish', { body: { topic, payload: 'hi' } })).body.message;
   const [here] = api.brokers;
   here?.running.admin.messages('hello/#', undefined);
-  expect(await say('hello/world')).toBe('Delivered to the subscribe command or the dashboard.');
+  expect(await say('hello/world')).toBe(
+    'No MQTT client is subscribed to hello/world. The message is only shown by the subscribe command or the dashboard.',
+  );
   here?.running.admin.topic('other');
   expect(await say('other')).toMatch(/^Not delivered/);
   await here?.advance(4_000);

@@ -159,7 +159,7 @@ it('README: the first message', async () => {
   await server.until(READY);
   const subscriber = begin('README.md', 'robust-server subscribe');
   await subscriber.until(/waiting for messages/);
-  expect(await reader.type('README.md', 'robust-server publish')).toContain('Delivered to the subscribe command');
+  expect(await reader.type('README.md', 'robust-server publish')).toContain('shown by the subscribe command');
   await subscriber.until(/hello\/world it works/);
   await server.end();
   await begin('README.md', 'robust-server start  ').until(READY);
