@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { dryRun } from '../data/api-client.js';
+import type { Condition } from '../data/api-client.js';
 import type { Method, RuleSet, RuleSetPreview } from '../data/api-types.js';
 import { deletesData } from './confirm-button.js';
 import { Warnings } from './error-text.js';
@@ -7,14 +7,14 @@ import { Warnings } from './error-text.js';
 /** The number of changes that are listed. The rest are only counted. */
 const SHOWN_MAX = 8;
 
-/** Returns the request that stores a rule set, or deletes it if it has no rules. */
-export const ruleSetRequest = ({ name, rules }: Omit<RuleSet, 'revision'>): [Method, string, object] =>
-  rules.length > 0
-    ? ['PUT', '/authorization/rules/{name}', { name, rules }]
-    : ['DELETE', '/authorization/rules/{name}', { name }];
+/** The new rules of a set, and the revision from which they were derived. */
+export type RuleSetChange = Omit<RuleSet, 'revision'> & Required<Condition>;
 
-export const previewRuleSet = (set: Omit<RuleSet, 'revision'>): Promise<RuleSetPreview> =>
-  dryRun(...ruleSetRequest(set));
+/** Returns the request that stores a rule set, or deletes it if it has no rules. */
+export const ruleSetRequest = ({ name, rules, revision }: RuleSetChange): [Method, string, object, Condition] =>
+  rules.length > 0
+    ? ['PUT', '/authorization/rules/{name}', { name, rules }, { revision }]
+    : ['DELETE', '/authorization/rules/{name}', { name }, { revision }];
 
 /** What a rule change would delete, and which clients it would allow or deny. */
 export const RulePreview = ({ preview }: { readonly preview: RuleSetPreview }): JSX.Element => (

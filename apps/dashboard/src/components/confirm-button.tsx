@@ -1,8 +1,8 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Preview } from '../data/api-types.js';
+import { clearNotice, showResult } from './action-notice.js';
 import { ErrorText, Warnings } from './error-text.js';
-import { useResult } from './use-action-result.js';
 
 interface ConfirmProps {
   /** The label of the button that opens the confirmation. It ends in "…". */
@@ -30,36 +30,30 @@ export const deletesData = ({ wouldDelete, incomplete }: Preview): boolean =>
 /** A button with an inline confirmation. */
 export function Confirm(props: ConfirmProps): JSX.Element {
   const [isOpen, setOpen] = useState(false);
-  const [result, setResult] = useResult<{ text: string; isError: boolean }>();
-  const act = async (form: FormData, preview: Preview | undefined): Promise<void> => {
-    const failed = (error: Error) => ({ text: error.message, isError: true });
-    setResult(await props.act(form, preview).then((text) => ({ text, isError: false }), failed));
-    setOpen(false);
+  const confirm = (action: Promise<string>): Promise<void> => showResult(action).then(() => setOpen(false));
+  const open = (): void => {
+    clearNotice();
+    setOpen(true);
   };
-  if (isOpen) return <Confirmation of={props} onConfirm={act} onCancel={() => setOpen(false)} />;
+  if (isOpen) return <Confirmation of={props} onConfirm={confirm} onCancel={() => setOpen(false)} />;
   return (
-    <>
-      <button type="button" class={props.isPlain ? 'plain' : ''} onClick={() => setOpen(true)}>
-        {props.label}
-      </button>
-      {result?.text && (
-        <p class={`action-result${result.isError ? ' lost-t' : ''}`} role="status">
-          {result.text}
-        </p>
-      )}
-    </>
+    <button type="button" class={props.isPlain ? 'plain' : ''} onClick={open}>
+      {props.label}
+    </button>
   );
 }
 
 interface ConfirmationProps {
   readonly of: ConfirmProps;
-  readonly onConfirm: (form: FormData, preview: Preview | undefined) => Promise<void>;
+  readonly onConfirm: (action: Promise<string>) => Promise<void>;
   readonly onCancel: () => void;
 }
 
 /** The first field receives the focus. If there is no field, "Cancel" receives it. */
 function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Element {
-  const { question, more, verb, isDestructive } = of;
+  // The page keeps polling. The user confirms what it showed when the confirmation opened, such as a revision.
+  const [{ question, verb, act }] = useState(of);
+  const { more, isDestructive } = of;
   const [isBusy, setBusy] = useState(false);
   const [preview, setPreview] = useState<Preview>();
   const [error, setError] = useState<Error>();
@@ -71,7 +65,7 @@ function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Eleme
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     setBusy(true);
-    void onConfirm(new FormData(event.currentTarget), preview);
+    void onConfirm(act(new FormData(event.currentTarget), preview));
   };
   const leave = (event: KeyboardEvent): void => {
     if (event.key !== 'Escape') return;

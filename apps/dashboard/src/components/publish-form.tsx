@@ -1,8 +1,9 @@
-import type { JSX, TargetedSubmitEvent } from 'preact';
+import type { JSX } from 'preact';
 import { type PublishOutcome, publishMessage } from '../data/publish-message.js';
 import { link } from '../data/router.js';
 import { Input } from './submit-form.js';
 import { useResult } from './use-action-result.js';
+import { useSubmit } from './use-submit.js';
 
 interface PublishFormProps {
   readonly topic: string;
@@ -16,9 +17,9 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
   const [result, setResult] = useResult<PublishOutcome>();
   // A retained message is deleted by a second submit of the unchanged form.
   const topicToConfirm = result && 'topicToConfirm' in result ? result.topicToConfirm : undefined;
-  const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget);
+  const publish = useSubmit(async (element) => {
+    setResult(undefined);
+    const form = new FormData(element);
     const message = {
       topic: String(form.get('topic')),
       payload: String(form.get('text')),
@@ -28,7 +29,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
     const outcome = await publishMessage(message, topicToConfirm);
     setResult(outcome);
     if (!('topicToConfirm' in outcome)) onPublished?.();
-  };
+  });
   return (
     <form class="form" onSubmit={publish} onInput={() => topicToConfirm && setResult(undefined)}>
       <Input label="Topic" name="topic" defaultValue={topic} dir="auto" spellcheck={false} required />

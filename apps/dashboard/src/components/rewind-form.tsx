@@ -22,7 +22,7 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
   const rewind = async (from: string, stream: string | undefined): Promise<string> => {
     const result = await post<Rewind>(PATH, { clientId: id, timeZone, from, stream });
     setShown({ ...result, stream });
-    return result.message;
+    return ''; // the result replaces the preview
   };
   return (
     <div class="after" onInput={() => setShown(undefined)}>

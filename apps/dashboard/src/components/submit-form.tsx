@@ -1,5 +1,6 @@
-import type { ComponentChildren, ComponentProps, JSX, TargetedSubmitEvent } from 'preact';
+import type { ComponentChildren, ComponentProps, JSX } from 'preact';
 import { useResult } from './use-action-result.js';
+import { useSubmit } from './use-submit.js';
 
 interface ChangeFormProps {
   /** The button label. */
@@ -15,9 +16,8 @@ interface ChangeFormProps {
 /** An inline form that submits a change, and resets its fields on success. */
 export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Element {
   const [result, setResult] = useResult<{ readonly text: string; readonly isError: boolean }>();
-  const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
-    event.preventDefault();
-    const form = event.currentTarget;
+  const submit = useSubmit(async (form) => {
+    setResult(undefined);
     try {
       const text = await act(new FormData(form));
       setResult(text === undefined ? undefined : { text, isError: false });
@@ -25,7 +25,7 @@ export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Elemen
     } catch (error) {
       setResult({ text: (error as Error).message /* act() rejects with errors */, isError: true });
     }
-  };
+  });
   return (
     <form class="change" onSubmit={submit}>
       <div class="row">
@@ -80,6 +80,10 @@ export const Select = ({ label, name, choices, value, onPick }: SelectProps): JS
     </select>
   </label>
 );
+
+/** Returns a topic or a client id, in which every space counts, or undefined if the field is empty. */
+export const exactValue = (form: FormData, name: string): string | undefined =>
+  String(form.get(name) ?? '') || undefined;
 
 /** Returns the trimmed value of a form field, or undefined if it is empty. */
 export const fieldValue = (form: FormData, name: string): string | undefined =>

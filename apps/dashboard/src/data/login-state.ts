@@ -1,5 +1,6 @@
 // The login state.
 import { signal } from '@preact/signals';
+import { asWarning } from '../format.js';
 import { get, loginEnded, post, RequestError } from './api-client.js';
 import type { CurrentUser, LoginRequest, Role } from './api-types.js';
 
@@ -46,8 +47,12 @@ export async function refreshLogin(): Promise<void> {
   if (now && login.value && now.role !== login.value.role) location.reload();
 }
 
+/** Only the server can remove the cookie, so the login lasts until it has responded. */
 export async function logOut(): Promise<void> {
-  await post('/logout').catch(() => undefined);
+  const { warnings } = await post<{ warnings?: string[] }>('/logout').catch((error: RequestError) => {
+    throw new RequestError({ status: error.status, detail: `You are still logged in. ${error.message}` });
+  });
+  loginError.value = warnings?.map(asWarning).join(' ');
   login.value = null;
 }
 

@@ -144,3 +144,6 @@ const ORDER = {
   messagesPerSecond: (one: TopicSummary, other: TopicSummary): number =>
     other.subtreeMessagesPerSecond - one.subtreeMessagesPerSecond || byName(one, other),
 };
+
+/** False for the branch above the topics that start with a slash, and for a filter in the URL. */
+export const isTopicName = (path: string): boolean => /^[^+#]+$/.test(path);

@@ -1,5 +1,5 @@
 // A polling hook for data that the live stream does not carry.
-import { useCallback, useEffect, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { get, getAll, type ListPage, type RequestError } from './api-client.js';
 import { useUnreachableNodesOf } from './unreachable-nodes.js';
 
@@ -8,12 +8,19 @@ const TIMEOUT_MS = 60_000;
 
 export interface Polled<Body> {
   readonly data?: Body;
-  /** The previous response remains available. */
+  /** The previous response remains available, if it is for the same input. */
   readonly error?: RequestError;
   /** When `data` was fetched, if the next request has failed or is overdue. */
   readonly staleSinceMs?: number | undefined;
   /** Refetches immediately, for use after a change. */
   readonly refetch: () => void;
+}
+
+interface State<Body> extends Pick<Polled<Body>, 'data' | 'error'> {
+  /** The path and the input to which `data` belongs. */
+  readonly request?: string;
+  readonly atMs?: number;
+  readonly isOverdue?: boolean;
 }
 
 type Fetch<Body> = (path: string, input: object, signal?: AbortSignal) => Promise<Body>;
@@ -25,16 +32,17 @@ export function usePolling<Body>(
   everyMs = 10_000,
   fetch: Fetch<Body> = get,
 ): Polled<Body> {
-  const [state, setState] = useState<Pick<Polled<Body>, 'data' | 'error'> & { atMs?: number; isOverdue?: boolean }>({});
-  const load = useCallback(
-    (signal?: AbortSignal): Promise<unknown> =>
-      fetch(path, input, signal).then(
-        (data) => setState({ data, atMs: Date.now() }),
-        (error: RequestError) => !signal?.aborted && setState((before) => ({ ...before, error })),
-      ),
-    [path, JSON.stringify(input)],
-  );
+  const [state, setState] = useState<State<Body>>({});
+  const [refetchCount, setRefetchCount] = useState(0);
+  const request = JSON.stringify([path, input]);
+  // A new input or a refetch abandons the pending request, so that an older response never replaces a newer one.
   useEffect(() => {
+    const load = (signal: AbortSignal): Promise<unknown> =>
+      fetch(path, input, signal).then(
+        (data) => signal.aborted || setState({ request, data, atMs: Date.now() }),
+        (error: RequestError) =>
+          signal.aborted || setState((before) => (before.request === request ? { ...before, error } : { error })),
+      );
     // One request at a time: in an outage, slow requests would use up the browser's connections.
     let pending: { readonly abort: AbortController; readonly sinceMs: number } | undefined;
     const poll = async (): Promise<void> => {
@@ -52,12 +60,12 @@ export function usePolling<Body>(
       clearInterval(timer);
       pending?.abort.abort();
     };
-  }, [load, everyMs]);
+  }, [request, refetchCount, everyMs]);
   useUnreachableNodesOf(state.data);
   return {
     ...state,
     staleSinceMs: state.error || state.isOverdue ? state.atMs : undefined,
-    refetch: () => void load(),
+    refetch: () => setRefetchCount((count) => count + 1),
   };
 }
 

@@ -1,10 +1,16 @@
-import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import { PermissionChanges, previewRuleSet, RulePreview, ruleSetRequest } from '../components/acl-change-preview.js';
+import type { ComponentChildren, JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import {
+  PermissionChanges,
+  RulePreview,
+  type RuleSetChange,
+  ruleSetRequest,
+} from '../components/acl-change-preview.js';
+import { showResult } from '../components/action-notice.js';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
 import { ChangeForm, fieldValue, Input } from '../components/submit-form.js';
-import { change } from '../data/api-client.js';
+import { change, dryRun } from '../data/api-client.js';
 import type { RuleSet, RuleSetList, RuleSetPreview } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
 
@@ -16,91 +22,111 @@ function describeDefault({ decisionIfNoRuleMatches, deniesOnceAnyRuleExists }: R
   return 'Without rules, every request is allowed. The first rule changes this: from then on, a request that no rule allows is denied.';
 }
 
+interface Changes {
+  readonly preview: (set: RuleSetChange) => Promise<RuleSetPreview>;
+  /** Resolves to `done`, followed by the response. */
+  readonly save: (set: RuleSetChange, done: string) => Promise<string>;
+}
+
 /** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
   const { data, error, refetch } = useWholeList<RuleSetList>('/authorization/rules');
-  const sets = data?.items ?? [];
-  const set: SetAll = (name, rules) => change(...ruleSetRequest({ name, rules: [...rules] })).finally(refetch);
+  // A request is refused if the set has changed elsewhere. The table must then show that change.
+  const changes: Changes = {
+    preview: (set) => dryRun<RuleSetPreview>(...ruleSetRequest(set)).finally(refetch),
+    save: async (set, done) => `${done} ${await change(...ruleSetRequest(set)).finally(refetch)}`,
+  };
   return (
     <>
       <p>The first matching rule applies. {data && describeDefault(data)}</p>
       <ErrorText error={error} />
-      <RuleTable configured={data?.rulesFromConfigFile ?? []} sets={sets} onSet={set} />
-      <section>
-        <h2>Add a rule</h2>
-        <AddRule sets={sets} onSet={set} />
-        <p class="dim">
-          A rule starts with <code>allow</code> or <code>deny</code>, then <code>publish</code>, <code>subscribe</code>{' '}
-          or <code>all</code>. <code>user=</code> and <code>client=</code> restrict it to a user or client; otherwise it
-          applies to all clients. Rule sets are evaluated in name order.
-        </p>
-      </section>
+      {data && (
+        <>
+          <RuleTable list={data} changes={changes} />
+          <section>
+            <h2>Add a rule</h2>
+            <AddRule sets={data.items} changes={changes} />
+            <p class="dim">
+              A rule starts with <code>allow</code> or <code>deny</code>, then <code>publish</code>,{' '}
+              <code>subscribe</code> or <code>all</code>. <code>user=</code> and <code>client=</code> restrict it to a
+              user or client; otherwise it applies to all clients. Rule sets are evaluated in name order.
+            </p>
+          </section>
+        </>
+      )}
     </>
   );
 }
 
-type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
+interface RuleFormProps {
+  readonly verb: 'Add' | 'Save';
+  readonly rule?: string;
+  /** Returns the set with the rule of the form. */
+  readonly setWith: (rule: string, form: FormData) => RuleSetChange;
+  readonly preview: Changes['preview'];
+  readonly save: (set: RuleSetChange) => Promise<string>;
+  /** The fields that place the rule. */
+  readonly children: ComponentChildren;
+}
 
-/** The form for a new rule. The first submit previews the affected clients, and the second adds the rule. */
-function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
-  const [previewed, setPreviewed] = useState<{
-    readonly set: Omit<RuleSet, 'revision'>;
-    readonly preview: RuleSetPreview;
-  }>();
+/** The first submit previews the affected clients. The second stores exactly the set that was previewed. */
+function RuleForm({ verb, rule = '', setWith, preview, save, children }: RuleFormProps): JSX.Element {
+  const [shown, setShown] = useState<{ fields: string; set: RuleSetChange; preview: RuleSetPreview }>();
   const act = async (form: FormData): Promise<string | undefined> => {
-    const name = fieldValue(form, 'name') ?? NEW_SET;
-    const before = sets.find((one) => one.name === name)?.rules ?? [];
-    const wanted = { name, rules: [...before, fieldValue(form, 'rule') ?? ''] };
-    if (JSON.stringify(wanted) !== JSON.stringify(previewed?.set))
-      return void setPreviewed({ set: wanted, preview: await previewRuleSet(wanted) });
-    setPreviewed(undefined);
-    return await onSet(wanted.name, wanted.rules);
+    const fields = JSON.stringify([...form]);
+    setShown(undefined);
+    if (fields === shown?.fields) return await save(shown.set);
+    const set = setWith(fieldValue(form, 'rule') ?? '', form);
+    return void setShown({ fields, set, preview: await preview(set) });
   };
   return (
-    <>
-      <ChangeForm verb={previewed ? 'Add the rule' : 'Add…'} act={act}>
+    <div onInput={() => setShown(undefined)}>
+      <ChangeForm verb={shown ? `${verb} the rule` : `${verb}…`} act={act}>
         <label class="wide">
           Rule
           <input
             name="rule"
             class="mono"
             placeholder="allow subscribe user=ann garden/#"
+            defaultValue={rule}
             spellcheck={false}
             required
-            onInput={() => setPreviewed(undefined)}
           />
         </label>
-        <Input
-          label="Append to rule set"
-          name="name"
-          list="rule-sets"
-          defaultValue={sets.at(-1)?.name ?? NEW_SET}
-          required
-          onInput={() => setPreviewed(undefined)}
-        />
-        <datalist id="rule-sets">
-          {sets.map(({ name }) => (
-            <option key={name} value={name} />
-          ))}
-        </datalist>
+        {children}
       </ChangeForm>
-      {previewed && <RulePreview preview={previewed.preview} />}
-    </>
+      {shown && <RulePreview preview={shown.preview} />}
+    </div>
   );
 }
 
-interface RuleTableProps {
-  readonly configured: readonly string[];
-  readonly sets: readonly RuleSet[];
-  readonly onSet: SetAll;
+function AddRule({ sets, changes }: { readonly sets: readonly RuleSet[]; readonly changes: Changes }): JSX.Element {
+  const [lastName, setLastName] = useState(sets.at(-1)?.name ?? NEW_SET);
+  const setWith = (rule: string, form: FormData): RuleSetChange => {
+    const name = fieldValue(form, 'name') ?? NEW_SET;
+    const before = sets.find((one) => one.name === name);
+    return { name, rules: [...(before?.rules ?? []), rule], revision: before?.revision ?? 'none' };
+  };
+  const save = (set: RuleSetChange): Promise<string> => {
+    setLastName(set.name);
+    return changes.save(set, 'The rule was added.');
+  };
+  return (
+    <RuleForm verb="Add" setWith={setWith} preview={changes.preview} save={save}>
+      <Input label="Append to rule set" name="name" list="rule-sets" defaultValue={lastName} required />
+      <datalist id="rule-sets">
+        {sets.map(({ name }) => (
+          <option key={name} value={name} />
+        ))}
+      </datalist>
+    </RuleForm>
+  );
 }
 
-function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
+function RuleTable({ list, changes }: { readonly list: RuleSetList; readonly changes: Changes }): JSX.Element {
   const rows = [
-    ...configured.map((rule, index) => ({ rule, index, from: undefined, left: [] })),
-    ...sets.flatMap((from) =>
-      from.rules.map((rule, index) => ({ rule, index, from, left: from.rules.filter((_, other) => other !== index) })),
-    ),
+    ...list.rulesFromConfigFile.map((rule, index) => ({ rule, index, from: undefined })),
+    ...list.items.flatMap((from) => from.rules.map((rule, index) => ({ rule, index, from }))),
   ];
   return (
     <table class="rules stack">
@@ -117,34 +143,117 @@ function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
         </tr>
       </thead>
       <tbody>
-        {rows.map(({ rule, index, from, left }, number) => (
-          <tr key={`${from?.name} ${index} ${rule}`}>
-            <td class="num dim">{number + 1}</td>
-            <td>
-              <code>
-                <bdi>{rule}</bdi>
-              </code>
-            </td>
-            <td class="dim" data-t="Source">
-              {from?.name ?? 'the configuration'}
-            </td>
-            <td class="num">
-              {from && (
-                <Confirm
-                  label="Remove…"
-                  isPlain
-                  question={`Rule ${number + 1} will be removed on every node: ${rule}`}
-                  preview={() => previewRuleSet({ name: from.name, rules: left })}
-                  details={PermissionChanges}
-                  verb="Remove the rule"
-                  act={() => onSet(from.name, left)}
-                  isDestructive
-                />
-              )}
-            </td>
-          </tr>
+        {rows.map((row, position) => (
+          <RuleRow
+            key={`${row.from?.name} ${row.index} ${row.rule}`}
+            {...row}
+            number={position + 1}
+            changes={changes}
+          />
         ))}
       </tbody>
     </table>
+  );
+}
+
+interface RuleRowProps {
+  readonly rule: string;
+  /** Undefined for a rule of the configuration. */
+  readonly from: RuleSet | undefined;
+  /** The index in its set. */
+  readonly index: number;
+  /** The number in the table. */
+  readonly number: number;
+  readonly changes: Changes;
+}
+
+const without = (set: RuleSet, index: number): RuleSet => ({ ...set, rules: set.rules.toSpliced(index, 1) });
+
+function RuleRow(row: RuleRowProps): JSX.Element {
+  const { rule, from, index, number, changes } = row;
+  const [isEditing, setEditing] = useState(false);
+  return (
+    <>
+      <tr>
+        <td class="num dim">{number}</td>
+        <td>
+          <code>
+            <bdi>{rule}</bdi>
+          </code>
+        </td>
+        <td class="dim" data-t="Source">
+          {from?.name ?? 'the configuration'}
+        </td>
+        <td class="num">
+          {from && (
+            <>
+              <button type="button" class="plain" aria-expanded={isEditing} onClick={() => setEditing(!isEditing)}>
+                Edit…
+              </button>{' '}
+              <Confirm
+                label="Remove…"
+                isPlain
+                question={`Rule ${number} will be removed on every node: ${rule}`}
+                preview={() => changes.preview(without(from, index))}
+                details={PermissionChanges}
+                verb="Remove the rule"
+                act={() => changes.save(without(from, index), 'The rule was removed.')}
+                isDestructive
+              />
+            </>
+          )}
+        </td>
+      </tr>
+      {from && isEditing && <EditRule {...row} from={from} onClose={() => setEditing(false)} />}
+    </>
+  );
+}
+
+/** Changes the text and the position of a rule in one request, so that no client loses its access in between. */
+function EditRule({
+  rule,
+  from,
+  index,
+  number,
+  changes,
+  onClose,
+}: RuleRowProps & { from: RuleSet; onClose: () => void }): JSX.Element {
+  const first = number - index;
+  const cell = useRef<HTMLTableCellElement>(null);
+  useEffect(() => cell.current?.querySelector('input')?.focus(), []);
+  const setWith = (edited: string, form: FormData): RuleSetChange => ({
+    ...from,
+    rules: without(from, index).rules.toSpliced(Number(form.get('number')) - first, 0, edited),
+  });
+  const save = async (set: RuleSetChange): Promise<string> => {
+    await showResult(changes.save(set, 'The rule was saved.'));
+    onClose();
+    return '';
+  };
+  return (
+    <tr class="editor">
+      <td colSpan={4} ref={cell}>
+        <div class="sure">
+          <RuleForm verb="Save" rule={rule} setWith={setWith} preview={changes.preview} save={save}>
+            <Input
+              // A change of an earlier set renumbers the rules.
+              key={first}
+              label={`Number (${first} to ${first + from.rules.length - 1})`}
+              name="number"
+              type="number"
+              min={first}
+              max={first + from.rules.length - 1}
+              defaultValue={number}
+              required
+            />
+          </RuleForm>
+          <div>
+            <button type="button" onClick={onClose}>
+              Cancel
+            </button>
+          </div>
+        </div>
+      </td>
+    </tr>
   );
 }

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { showResult } from '../components/action-notice.js';
 import { State } from '../components/client-state-badge.js';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
@@ -160,9 +161,10 @@ function sessionText(expirySeconds: number | null): string {
     : `expires ${duration(expirySeconds * 1000)} after disconnect`;
 }
 
-async function trace(client: string): Promise<void> {
+async function trace(client: string): Promise<string> {
   const { id } = await post<Trace>('/traces', { type: 'client', value: client });
   navigate('traces', { id });
+  return '';
 }
 
 function Actions({ client: { clientId: id, connected } }: { client: Client }): JSX.Element {
@@ -193,7 +195,7 @@ function Actions({ client: { clientId: id, connected } }: { client: Client }): J
         act={() => change('POST', '/bans', ban)}
         isDestructive
       />
-      <button type="button" onClick={() => void trace(id)}>
+      <button type="button" onClick={() => showResult(trace(id))}>
         Trace
       </button>
     </div>

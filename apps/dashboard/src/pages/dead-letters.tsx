@@ -7,15 +7,15 @@ import { ErrorText } from '../components/error-text.js';
 import { Facts } from '../components/facts-list.js';
 import { PageButtons } from '../components/page-buttons.js';
 import { PayloadActions, PayloadView } from '../components/payload-view.js';
-import { fieldValue, Input } from '../components/submit-form.js';
-import { useResult } from '../components/use-action-result.js';
-import { change, dryRun } from '../data/api-client.js';
+import { exactValue, Input } from '../components/submit-form.js';
+import { change, dryRun, get } from '../data/api-client.js';
 import type { DeadLetter, DeadLetterList, DeadLetterSummary, Preview } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route, updateQuery } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { clockSeconds, formatInteger, fullTime, plural } from '../format.js';
 
+const LIST = '/queues/{name}/dead-letters';
 const PAGE_SIZE = 20;
 
 type Selection = { readonly ids: readonly string[] } | { readonly topicFilter: string } | { readonly all: true };
@@ -25,18 +25,16 @@ export function DeadLetters({ name, onChange }: { name: string; onChange: () => 
   const [topicFilter, openId] = ['filter', 'job'].map((key) => route.value.query.get(key) ?? undefined);
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const [checked, setChecked] = useState<readonly string[]>([]);
-  const [result, setResult] = useResult<string>();
   const query = { name, topicFilter, limit: PAGE_SIZE, cursor: cursors.at(-1) };
-  const { data, error, refetch } = usePolling<DeadLetterList>('/queues/{name}/dead-letters', query, 3000);
+  const { data, error, refetch } = usePolling<DeadLetterList>(LIST, query, 3000);
   const { items = [], total = 0, nextCursor } = data ?? {};
   const search = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     setCursors([]);
     setChecked([]);
-    updateQuery({ name, filter: fieldValue(new FormData(event.currentTarget), 'filter'), job: undefined });
+    updateQuery({ name, filter: exactValue(new FormData(event.currentTarget), 'filter'), job: undefined });
   };
-  const onDone = (message: string): void => {
-    setResult(message);
+  const onDone = (): void => {
     setChecked([]);
     setCursors([]);
     updateQuery({ job: undefined });
@@ -84,7 +82,6 @@ export function DeadLetters({ name, onChange }: { name: string; onChange: () => 
           </div>
         </form>
       )}
-      <p role="status">{result}</p>
       {openId !== undefined && <OpenLetter key={openId} name={name} id={openId} onDone={onDone} />}
       {data && total === 0 && (
         <p class="dim">{topicFilter ? 'No dead letter matches.' : 'There are no dead letters.'}</p>
@@ -123,8 +120,7 @@ interface ActionsProps {
   /** The selection in words. */
   readonly what: string;
   readonly selection: Selection;
-  /** Receives the result, because these buttons disappear with their dead letters. */
-  readonly onDone: (message: string) => void;
+  readonly onDone: () => void;
 }
 
 function Actions({ name, what, selection, onDone }: ActionsProps): JSX.Element | null {
@@ -132,18 +128,23 @@ function Actions({ name, what, selection, onDone }: ActionsProps): JSX.Element |
   const act =
     (path: string) =>
     async (_: FormData, preview: Preview | undefined): Promise<string> => {
-      onDone(await change('POST', path, { ...input, ...preview?.confirmWith }));
-      return '';
+      const message = await change('POST', path, { ...input, ...preview?.confirmWith });
+      onDone();
+      return message;
     };
+  const previewRetry = async (): Promise<Preview> => {
+    const topicFilter = 'topicFilter' in selection ? selection.topicFilter : undefined;
+    const count =
+      'ids' in selection
+        ? selection.ids.length
+        : (await get<DeadLetterList>(LIST, { name, topicFilter, limit: 1 })).total;
+    const message = `${plural(count, 'dead letter')} would return to the queue ${name}, and start with the first attempt.`;
+    return { dryRun: true, message, wouldDelete: {} };
+  };
   if (!hasRole('operate')) return null;
   return (
     <>
-      <Confirm
-        label={`Retry ${what}…`}
-        question={`The workers get ${what} again, with new attempts.`}
-        verb="Retry"
-        act={act('/queues/{name}/retry')}
-      />
+      <Confirm label={`Retry ${what}…`} preview={previewRetry} verb="Retry" act={act('/queues/{name}/retry')} />
       <Confirm
         label={`Dismiss ${what}…`}
         preview={() => dryRun('POST', '/queues/{name}/dismiss', input)}

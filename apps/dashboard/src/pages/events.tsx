@@ -39,6 +39,7 @@ export function Events(): JSX.Element {
   const newest = recentEvents.value?.[0]?.id;
   const isDown = outage.value !== undefined;
   useEffect(() => subscribe({ parts: ['events'] }), []);
+  useEffect(() => setData(undefined), [kind]);
   // Refetch after a new event or an outage.
   useEffect(() => {
     const abort = new AbortController();
@@ -55,8 +56,10 @@ export function Events(): JSX.Element {
   const more = async (): Promise<void> => {
     if (!data?.nextCursor) return;
     const query = { limit: PAGE_SIZE, cursor: data.nextCursor, ...(kind !== 'all' && { type: kind }) };
-    const older = await get<EventList>('/events', query);
-    setData({ ...older, items: [...data.items, ...older.items] });
+    await get<EventList>('/events', query).then(
+      (older) => setData((shown) => (shown === data ? { ...older, items: [...data.items, ...older.items] } : shown)),
+      (failed: Error) => setError(failed.message),
+    );
   };
   return (
     <>

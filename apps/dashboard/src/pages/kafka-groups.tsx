@@ -63,6 +63,7 @@ export function KafkaGroups(): JSX.Element | null {
           )),
         )}
       </section>
+      {query.has('group') && !chosen && <p class="after">There is no consumer group “{query.get('group')}”.</p>}
       {chosen && <GroupDetail key={chosen.groupId} group={chosen} onChanged={refetch} />}
     </>
   );

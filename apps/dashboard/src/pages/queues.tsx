@@ -75,7 +75,7 @@ export function Queues(): JSX.Element {
         )}
       </PolledSection>
       {chosen && <QueueDetail key={chosen.name} queue={chosen} onChange={polled.refetch} />}
-      <ShareGroups />
+      <ShareGroups isNoQueue={polled.data !== undefined && chosen === undefined} />
     </>
   );
 }

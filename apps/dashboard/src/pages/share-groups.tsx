@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { Absence } from '../components/absence.js';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { PolledSection } from '../components/polled-section.js';
@@ -75,19 +76,26 @@ export function MemberTable({ title, members }: { title: string; members: ShareG
   return <DataTable columns={columns} items={sorted} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />;
 }
 
-/** The shared subscriptions that are not queues. */
-export function ShareGroups(): JSX.Element | null {
+/** The shared subscriptions that are not queues. `isNoQueue` is true if the name in the URL is not that of a queue. */
+export function ShareGroups({ isNoQueue }: { isNoQueue: boolean }): JSX.Element | null {
   const polled = useWholeList<ShareGroupList>('/share-groups', 3000);
   const all = polled.data?.items ?? [];
   const queues = new Set(all.filter(({ declared }) => declared).map(({ group }) => group));
   // The earlier filters of a queue are listed for their dead letters, which the queue shows.
   const items = all.filter(({ declared, group, memberCount }) => !declared && (memberCount > 0 || !queues.has(group)));
-  if (items.length === 0) return null;
   const name = route.value.query.get('name');
   const chosen = items.find(({ subscription }) => subscription === name);
+  const unknown =
+    isNoQueue && polled.data && name !== null && !chosen ? (
+      <p class="after">
+        <Absence of="queues with this name">There is no queue or share group “{name}”.</Absence>
+      </p>
+    ) : null;
+  if (items.length === 0) return unknown;
   const warnings = new Set([chosen, ...items].flatMap((group) => group?.warnings ?? []));
   return (
     <>
+      {unknown}
       <PolledSection title="Share groups" polled={polled}>
         <DataTable columns={columnsFor(chosen)} items={items} keyOf={({ subscription }) => subscription} />
         {[...warnings].slice(0, WARNINGS_MAX).map((warning) => (

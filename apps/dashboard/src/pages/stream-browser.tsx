@@ -1,7 +1,7 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { MessageList } from '../components/message-list.js';
-import { fieldValue, Input, Select, TimeInput } from '../components/submit-form.js';
+import { exactValue, fieldValue, Input, Select, TimeInput } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
 import type { Payload, Stream, StreamMessage, StreamMessageList } from '../data/api-types.js';
 import { route, updateQuery } from '../data/router.js';
@@ -36,6 +36,7 @@ export function StreamBrowser({ stream }: { stream: Stream }): JSX.Element {
     const isBelow = (title.current?.getBoundingClientRect().top ?? 0) > 0.7 * innerHeight;
     if (isBelow && route.value.query.has('name')) title.current?.scrollIntoView();
   }, []);
+  const [showCount, setShowCount] = useState(0);
   const key = JSON.stringify(input);
   return (
     <section>
@@ -48,9 +49,9 @@ export function StreamBrowser({ stream }: { stream: Stream }): JSX.Element {
           </span>
         )}
       </div>
-      <PositionForm key={`form ${key}`} />
+      <PositionForm key={`form ${key}`} onShow={() => setShowCount(showCount + 1)} />
       <MessageList<StreamMessage>
-        key={key}
+        key={`${showCount} ${key}`}
         path={PATH}
         input={input}
         isLive={start === 'newest' && topicFilter === undefined}
@@ -68,7 +69,7 @@ function toLocalInput(timeMs: number): string {
   return new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
 
-function PositionForm(): JSX.Element {
+function PositionForm({ onShow }: { onShow: () => void }): JSX.Element {
   const position = readPosition();
   const [start, setStart] = useState<string>(position.start);
   const [timeMs] = useState(() => (position.time ? Date.parse(position.time) : Date.now() - 3_600_000));
@@ -80,8 +81,9 @@ function PositionForm(): JSX.Element {
       start: start === 'oldest' ? start : undefined,
       time: time && new Date(time).toISOString(),
       offset: fieldValue(form, 'offset'),
-      filter: fieldValue(form, 'filter'),
+      filter: exactValue(form, 'filter'),
     });
+    onShow();
   };
   return (
     <form class="change position" onSubmit={submit}>

@@ -21,7 +21,7 @@ import { textOf } from '../data/payload-encoding.js';
 import { byInterest, unitOf } from '../data/payload-field-ranking.js';
 import { diffParts, FIELDS_MAX, type Field, fieldsOf, isJson, PATH_SEPARATOR } from '../data/payload-fields.js';
 import { link, route, updateQuery } from '../data/router.js';
-import { varies } from '../data/topic-tree.js';
+import { isTopicName, varies } from '../data/topic-tree.js';
 import { ago, bytes, formatCompact, plural, preciseTime, truncateMiddle } from '../format.js';
 import { TopicSilence } from './silent-topics.js';
 import { WatchStatus } from './watched-topics.js';
@@ -67,7 +67,8 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
   const known = topic.value?.topic === name ? topic.value : undefined;
   const last = known && newestOf(known);
   const currentFlow = flow.value;
-  const isBranch = row?.hasSubtopics ?? false;
+  const isBranch = name === '' || (row?.hasSubtopics ?? false);
+  const isRetained = known?.retainedMessage !== undefined;
   return (
     <>
       <a class="back" href={link('topics')}>
@@ -94,7 +95,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
       )}
       <TopicSilence name={name} />
       {last ? (
-        <Value topicName={name} message={last} isRetained={known?.retainedMessage !== undefined} readings={readings} />
+        <Value topicName={name} message={last} isRetained={isRetained} readings={readings} />
       ) : (
         <NoMessage row={row} isKnown={known !== undefined} />
       )}
@@ -111,7 +112,12 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
           </section>
         )}
         {messages.value.length > 0 && <Messages items={messages.value} skipped={skipped.value} />}
-        {hasRole('read') && <Retained filter={isBranch ? `${name}/#` : name} />}
+        {hasRole('read') && isTopicName(name) && (
+          <Retained title="Retained" filter={name} isTopicRetained={isRetained} />
+        )}
+        {hasRole('read') && isBranch && (
+          <Retained title="Retained in this branch" filter={`${name}/#`} isTopicRetained={isRetained} />
+        )}
       </div>
     </>
   );
@@ -188,10 +194,14 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
   const numbers = byInterest(fields, isChanging).filter(({ value }) => value !== undefined);
   const field = numbers.find(({ path }) => path === route.value.query.get('field')) ?? numbers[0];
   const single = isJson(payload) ? undefined : fields[0];
+  // Its retained copy was deleted, has expired or was refused, so this is not the value that a new subscriber gets.
+  const isWithdrawn = message.retain && !isRetained;
   return (
     <>
+      {isWithdrawn && <p class="after">This topic has no retained message. The last message that was published:</p>}
       <div class="value">
-        {single && <strong class={single.text.length > 12 ? 'many' : ''}>{single.text}</strong>}
+        {single && isWithdrawn && <code>{single.text}</code>}
+        {single && !isWithdrawn && <strong class={single.text.length > 12 ? 'many' : ''}>{single.text}</strong>}
         <p>
           {ago(message.publishedAt, nowMs.value)}
           {message.publisherClientId && (

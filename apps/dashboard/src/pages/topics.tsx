@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
-import type { JSX } from 'preact';
-import { useEffect, useMemo } from 'preact/hooks';
+import type { ComponentChildren, JSX } from 'preact';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { Absence } from '../components/absence.js';
 import { PinnedCharts } from '../components/pinned-charts.js';
 import { PublishForm } from '../components/publish-form.js';
@@ -13,7 +13,7 @@ import { overview } from '../data/overview.js';
 import { isDiagnostic, unitOf } from '../data/payload-field-ranking.js';
 import { type Field, PATH_SEPARATOR } from '../data/payload-fields.js';
 import { enumParam, link, route, searchText } from '../data/router.js';
-import { foundLines, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
+import { foundLines, isTopicName, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
 import { formatCompact, formatInteger, plural } from '../format.js';
 import { DemoOffer } from './overview.js';
 import { TopicDetail } from './topic-detail.js';
@@ -64,28 +64,31 @@ export function Topics(): JSX.Element {
   const matching = searchText().trim() || undefined;
   const branches = open.value;
   const [order] = sorting();
+  const isBranch = name === '' || (name !== undefined && tree.row(name)?.hasSubtopics === true);
+  const [isPublishing, setPublishing] = useState(false);
+  const mayPublish = name === undefined && hasRole('operate');
   useEffect(() => {
     if (name !== undefined) openAbove(name);
   }, [name]);
   // A new search or sort order starts with an empty list.
   useEffect(() => tree.clear(), [matching, order]);
   useEffect(() => {
-    const chosen =
-      name === undefined ? {} : { topic: name, topicFilter: tree.row(name)?.hasSubtopics ? `${name}/#` : name };
+    const topic = name !== undefined && isTopicName(name) ? name : undefined;
+    const topicFilter = name !== undefined && isBranch ? `${name}/#` : topic;
     subscribe({
-      parts:
-        name === undefined
-          ? ['topics']
-          : hasRole('read')
-            ? ['topics', 'flow', 'topic', 'messages']
-            : ['topics', 'flow'],
+      parts: [
+        'topics',
+        ...(topicFilter === undefined ? [] : (['flow'] as const)),
+        ...(topic !== undefined && hasRole('read') ? (['topic', 'messages'] as const) : []),
+      ],
       sortBy: order,
       groupPublishers: true,
       groupSubscribers: true,
       ...(matching ? { search: matching } : { expand: [...branches].slice(0, OPEN_MAX) }),
-      ...chosen,
+      topic,
+      topicFilter,
     });
-  }, [name, matching, branches, order]);
+  }, [name, isBranch, matching, branches, order]);
   const version = tree.version.value;
   // `version` changes whenever the tree does.
   const lines = useMemo(
@@ -99,8 +102,15 @@ export function Topics(): JSX.Element {
   return (
     <>
       <h1 class="unseen">Topics</h1>
+      {mayPublish && isPublishing && <PublishForm topic="" text="" />}
       <div class={`split${name === undefined ? '' : ' open'}`}>
-        <TopicList lines={lines} matching={matching} chosen={name} />
+        <TopicList lines={lines} matching={matching} chosen={name}>
+          {mayPublish && (
+            <button type="button" aria-expanded={isPublishing} onClick={() => setPublishing(!isPublishing)}>
+              Publish
+            </button>
+          )}
+        </TopicList>
         <div class="detail">
           {name === undefined ? (
             <ValueGrid lines={lines} />
@@ -118,9 +128,11 @@ interface TopicListProps {
   /** The search text. */
   readonly matching: string | undefined;
   readonly chosen: string | undefined;
+  /** Further tools. */
+  readonly children: ComponentChildren;
 }
 
-function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
+function TopicList({ lines, matching, chosen, children }: TopicListProps): JSX.Element {
   const [order, sort] = sorting();
   return (
     <div class="list">
@@ -134,6 +146,7 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
           chosen={order}
           onPick={sort}
         />
+        {children}
         <p class="push">{matching ? `${plural(lines.length, 'topic')} found` : <SamplingNote />}</p>
       </div>
       <div class="cols" aria-hidden="true">

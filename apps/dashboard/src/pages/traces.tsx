@@ -1,10 +1,11 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Absence } from '../components/absence.js';
+import { showResult } from '../components/action-notice.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { ChangeForm, fieldValue, Select } from '../components/submit-form.js';
+import { ChangeForm, exactValue, Select } from '../components/submit-form.js';
 import { Name } from '../components/truncated-name.js';
 import { change, post } from '../data/api-client.js';
 import type { Trace, TraceEntry, TraceList } from '../data/api-types.js';
@@ -39,7 +40,7 @@ function RunningTraces({ chosen }: { chosen: string | null }): JSX.Element {
   const start = async (form: FormData): Promise<string> => {
     const trace = await post<Trace>('/traces', {
       type: form.get('type'),
-      value: fieldValue(form, 'value'),
+      value: exactValue(form, 'value'),
       includePayloads: form.has('payloads'),
     });
     refetch();
@@ -55,7 +56,7 @@ function RunningTraces({ chosen }: { chosen: string | null }): JSX.Element {
     <button
       type="button"
       class="plain"
-      onClick={() => change('PUT', '/traces/{traceId}/stop', { traceId }).then(refetch)}
+      onClick={() => showResult(change('PUT', '/traces/{traceId}/stop', { traceId }).finally(refetch))}
     >
       Stop
     </button>

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { CopyButton, ServerCommand, withServerFlags } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
 import { describeUnreachable } from '../components/node-name.js';
-import { fieldValue } from '../components/submit-form.js';
+import { exactValue } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
 import type { Diagnosis, DiagnosisCheck, Recommendation } from '../data/api-types.js';
 import { subscribe } from '../data/live-stream.js';
@@ -40,13 +40,19 @@ export function Troubleshoot(): JSX.Element {
     topic: query.get('topic') ?? '',
   };
   const isAsked = question.client !== '' || question.topic !== '';
+  const [checkCount, setCheckCount] = useState(0);
+  const check = ({ client, action, topic }: Query): void => {
+    if (client === question.client && action === question.action && topic === question.topic)
+      setCheckCount(checkCount + 1);
+    else navigate('why', { client: client || undefined, action, topic: topic || undefined });
+  };
   useEffect(() => subscribe({ parts: isAsked ? [] : ['events'] }), [isAsked]);
   return (
     <>
       <h1 class="unseen">Why did a message not arrive?</h1>
-      <QueryForm key={query.toString()} question={question} />
+      <QueryForm key={query.toString()} question={question} onCheck={check} />
       {isAsked ? (
-        <DiagnosisView key={`answer to ${query}`} question={question} />
+        <DiagnosisView key={`answer ${checkCount} to ${query}`} question={question} />
       ) : (
         <>
           <p>Each node always records dropped messages, refused requests and closed connections.</p>
@@ -74,12 +80,12 @@ function RecentFailures(): JSX.Element | null {
   );
 }
 
-function QueryForm({ question }: { question: Query }): JSX.Element {
+function QueryForm({ question, onCheck }: { question: Query; onCheck: (question: Query) => void }): JSX.Element {
   const [action, setAction] = useState<Action>(question.action);
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    navigate('why', { client: fieldValue(form, 'client'), action, topic: fieldValue(form, 'topic') });
+    onCheck({ client: exactValue(form, 'client') ?? '', action, topic: exactValue(form, 'topic') ?? '' });
   };
   return (
     <form class="ask" onSubmit={submit}>
@@ -118,12 +124,20 @@ function DiagnosisView({ question }: { question: Query }): JSX.Element | null {
   }, [client, action, topic]);
   useUnreachableNodesOf(result);
   if (error) return <p class="lost-t">{error}</p>;
-  if (!result) return null;
+  if (!result) return <p class="dim">Checking …</p>;
   return (
     <>
       <p class="verdict" role="status">
         {result.message}
       </p>
+      {[client, topic].map(
+        (name) =>
+          name !== name.trim() && (
+            <p key={name} class="wait-t">
+              “<bdi class="exact">{name}</bdi>” begins or ends with a space, which is part of the name.
+            </p>
+          ),
+      )}
       <div class="row">
         <CopyButton text={() => asText(result)} label="Copy the result as text" />
         <span class="dim">

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
+import { ActionNotice } from '../components/action-notice.js';
 import { Problems } from '../components/problem-banner.js';
 import { AttentionContext, usePolledAttention } from '../data/attention.js';
 import { outage, startLive, subscribe } from '../data/live-stream.js';
@@ -90,6 +91,7 @@ function Console(): JSX.Element {
         <main id="main" tabIndex={-1} ref={main}>
           <Problems key={page} all={page === 'overview'} />
           <View />
+          <ActionNotice />
         </main>
       </AttentionContext.Provider>
       <KeysDialog />

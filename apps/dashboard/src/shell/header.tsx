@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { showResult } from '../components/action-notice.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { login, logOut } from '../data/login-state.js';
 import type { Page } from '../data/router.js';
@@ -53,7 +54,7 @@ function Menu(): JSX.Element {
           <button type="button" class="plain" onClick={openKeys}>
             Keyboard shortcuts <kbd>?</kbd>
           </button>
-          <button type="button" class="plain" onClick={logOut}>
+          <button type="button" class="plain" onClick={() => showResult(logOut().then(() => ''))}>
             Log out
           </button>
         </div>
