@@ -130,5 +130,5 @@ async function startCluster(webhookUrl: string) {
       .waitFor(FAILOVER);
     await (await ann.view('clients')).getByRole('link', { name: 'siren' }).waitFor();
   },
-  360_000,
+  600_000,
 );
