@@ -64,7 +64,10 @@ describe('users', () => {
     expect(remarks.at(-1)).toMatch(/^no users/);
     expect(await type(['users', 'add', 'ann'], 'secret\n')).toEqual(['user ann saved on all nodes']);
     expect(remarks.at(-1)).toMatch(/^warning: this is the first user/);
-    expect(await type(['users', 'list'])).toEqual(['USER  ROLE  SCRAM-SHA-256', 'ann   -     enabled']);
+    expect(await type(['users', 'list'])).toEqual([
+      'USER  ROLE  SCRAM-SHA-256  CLAIMS',
+      'ann   -     enabled        -',
+    ]);
     const ann = { username: 'ann', password: 'secret' };
     expect(await connectUntil(ReasonCode.badUserNameOrPassword, { ...ann, password: 'x' })).toBe(0x86);
     expect(await connectUntil(0, ann)).toBe(0);
@@ -82,7 +85,7 @@ describe('users', () => {
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"SCRAM-SHA-256\$15000:/);
     await type(['users', 'add', 'bob', '--without-scram'], 'secret\n');
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"none",/);
-    expect(await type(['users', 'list'])).toEqual(['USER  ROLE  SCRAM-SHA-256', 'bob   -     disabled']);
+    expect(await type(['users', 'list'])).toEqual(['USER  ROLE  SCRAM-SHA-256  CLAIMS', 'bob   -     disabled       -']);
     await type(['users', 'delete', 'bob']);
   });
 

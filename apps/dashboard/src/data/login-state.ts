@@ -13,7 +13,7 @@ export const ROLES: readonly Role[] = ['view', 'read', 'operate', 'admin'];
 
 loginEnded.addEventListener('ended', () => {
   if (!login.value) return;
-  loginError.value = 'You were logged out: your login expired, or your role was removed.';
+  loginError.value = 'You were logged out: your login expired, or your password or role was changed.';
   login.value = null;
 });
 

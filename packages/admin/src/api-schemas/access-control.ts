@@ -13,6 +13,9 @@ export const User = z.object({
   scramStatus: z
     .enum(['enabled', 'disabled', 'enabledAfterNextLogin'])
     .describe('Whether the user can log in with SCRAM-SHA-256.'),
+  hasPassword: z.boolean().describe('False for a user that only gives claims to the name of a certificate.'),
+  claims: z.record(z.string(), z.string()).describe('The values that access rules and quotas use as `claim.NAME`.'),
+  revision,
 });
 export type User = z.infer<typeof User>;
 
@@ -82,8 +85,6 @@ const credentials = z.object({
 export const GeneratedPassword = Result.extend(credentials.shape);
 
 export const UserBatch = Result.extend({ credentials: z.array(credentials).describe('In the order of the request.') });
-
-export const ReplacedUser = Result.extend({ replaced });
 
 const apiTokens = z
   .array(z.string())

@@ -8,7 +8,6 @@ export {
   DeletedUser,
   GeneratedPassword,
   PermissionChange,
-  ReplacedUser,
   RuleSet,
   RuleSetList,
   RuleSetPreview,

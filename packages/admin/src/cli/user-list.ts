@@ -13,6 +13,9 @@ export interface UserList {
   readonly passwords: ReadonlyMap<string, string>;
   /** Says how the file was understood, unless that is obvious. */
   readonly remark: string | undefined;
+  hasColumn(header: string): boolean;
+  /** Returns the cells of a column by name, as they are written, except for spaces around them. Errors: USAGE. */
+  column(header: string): ReadonlyMap<string, string>;
 }
 
 interface Table {
@@ -44,6 +47,8 @@ export function parseUserList(text: string, file: string, column?: string, passw
   const refuse: Refuse = (line, why) => {
     throw new RuntimeError('USAGE', `${file}:${line}: ${why}; ${NOTHING_CHANGED}`);
   };
+  if (column === undefined && /^"?user_id"?[\t;,] ?"?password_hash\b/.test(text))
+    refuse(1, "this is EMQX's import format: to keep the passwords, name their algorithm with --hash");
   const table = findTable(text, column, refuse);
   const lines = new Map<string, number>();
   for (const row of table.rows) {
@@ -60,10 +65,26 @@ export function parseUserList(text: string, file: string, column?: string, passw
   }
   if (lines.size === 0) refuse(1, 'the list has no names');
   const remark = remarkOn(table);
-  if (passwordColumn !== undefined) return { lines, passwords: passwordsOf(table, passwordColumn, refuse), remark };
+  const columns = {
+    hasColumn: (wanted: string) => table.header !== undefined && nameColumnsOf(table.header, wanted).length > 0,
+    column: (wanted: string) => cellsOf(table, wanted, refuse),
+  };
+  if (passwordColumn !== undefined)
+    return { lines, passwords: passwordsOf(table, passwordColumn, refuse), remark, ...columns };
   const ignored = table.header?.cells.find((cell) => PASSWORD_HEADER.test(keyOf(cell)));
   const warning = `warning: the column "${ignored}" is ignored, and passwords are generated; to use it, replace --output with --password-column`;
-  return { lines, passwords: new Map(), remark: ignored === undefined ? remark : `${remark}; ${warning}` };
+  return { lines, passwords: new Map(), remark: ignored === undefined ? remark : `${remark}; ${warning}`, ...columns };
+}
+
+function cellsOf({ header, column, rows }: Table, wanted: string, refuse: Refuse): Map<string, string> {
+  const [at, other] = header ? nameColumnsOf(header, wanted) : [];
+  if (at === undefined || other !== undefined) refuse(header?.line ?? 1, `the header needs one column "${wanted}"`);
+  return new Map(
+    rows.map(({ cells, exact }) => {
+      const { text = '', isQuoted = false } = exact[at] ?? {};
+      return [cells[column] ?? '', isQuoted ? text : text.trim()];
+    }),
+  );
 }
 
 function passwordsOf({ header, column, rows }: Table, wanted: string, refuse: Refuse): Map<string, string> {

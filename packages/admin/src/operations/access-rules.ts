@@ -1,6 +1,6 @@
 // Changes go through a node, because their warnings depend on its settings and their previews on its clients.
 
-import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { AccessStore, unsuppliedClaimWarning } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
 import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/index.js';
@@ -15,7 +15,7 @@ import { defaultDecision, defaultDecisionWarning, type StoredRules } from './acl
 import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation, mqttSettingsOf } from './operation.js';
-import { asInvalidField, conflict, invalidField, notFound, unavailable } from './operation-error.js';
+import { asInvalidField, conflict, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
@@ -158,28 +158,17 @@ async function previewRules(set: NamedRules, context: Context<'cluster'>): Promi
   return tryRules(set, context);
 }
 
-/** Errors: INVALID_REQUEST, UNAVAILABLE. */
-async function checkRules(set: NamedRules, { meta, cluster }: Context<'cluster'>): Promise<void> {
+/** Errors: INVALID_REQUEST. */
+async function checkRules(set: NamedRules, { meta }: Context<'cluster'>): Promise<void> {
   const store = new AccessStore(await meta());
   await store.checkRules(set.name, []).catch(asInvalidField('name'));
   await store.checkRules(set.name, set.rules).catch(asInvalidField('rules'));
-  if (!set.rules.some((rule) => rule.includes('${claim.'))) return;
-  // A broker without support for claims would read the set as `deny all #`, and delete its clients' queues.
-  const { answers, missing } = await cluster.query('rule warnings', set);
-  if (missing[0] !== undefined)
-    throw unavailable(
-      `Node ${missing[0].node} has not confirmed that it supports claims in rules.`,
-      'Upgrade or start that node.',
-    );
-  for (const {
-    node,
-    unknownClaims: [claim],
-  } of answers)
-    if (claim !== undefined)
-      throw invalidField(
-        'rules',
-        `the claim "${claim}" is not in mqtt.auth.jwt.claims or mqtt.auth.http.claims of node ${node}`,
-      );
+}
+
+async function claimWarnings(set: NamedRules, { cluster }: Context<'cluster'>): Promise<string[]> {
+  if (!set.rules.some((rule) => rule.includes('${claim.'))) return [];
+  const { answers } = await cluster.query('rule warnings', set);
+  return [...new Set(answers.flatMap(({ unknownClaims }) => unknownClaims))].map(unsuppliedClaimWarning);
 }
 
 async function storedRulesOf(store: AccessStore): Promise<StoredRules> {
@@ -196,7 +185,8 @@ async function warningsOf(change: NamedRules, context: Context<'cluster'>): Prom
   if (change.rules.length === 0) return presentWarnings([ofDefault]);
   const isLarge = (await store.count('rule sets')) > SETS_READ_MAX;
   const [ofBroker] = isLarge ? (await context.cluster.query('rule warnings', change)).answers : [];
-  return presentWarnings([ofDefault, ...(ofBroker?.warnings ?? (await store.ruleWarnings(acl.rules, change)))]);
+  const ofRules = ofBroker?.warnings ?? (await store.ruleWarnings(acl.rules, change));
+  return presentWarnings([ofDefault, ...ofRules, ...(await claimWarnings(change, context))]);
 }
 
 /** Explains the deny rules of the set that an earlier rule defeats. */

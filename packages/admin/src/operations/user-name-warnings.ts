@@ -56,5 +56,5 @@ export async function firstUserWarning(
   const inFile = file === undefined ? undefined : await readPasswordFile(file).catch(() => undefined);
   if (inFile?.size || (await store.count('users')) > 0) return undefined;
   const settings = affected.map(({ name }) => `mqtt.listeners.${name}.auth.order`).join(' or ');
-  return `this is the first user, so MQTT clients that send an unknown user name are refused from now on, even where anonymous clients are allowed. To keep ignoring user names on a listener, set ${settings} to []`;
+  return `this is the first user, so MQTT clients that send an unknown user name are refused once it exists, even where anonymous clients are allowed. To keep ignoring user names on a listener, set ${settings} to []`;
 }

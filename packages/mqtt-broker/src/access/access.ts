@@ -13,11 +13,11 @@ import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js'
 import { AccessHistory } from './access-history.js';
 import { watchRules } from './access-store.js';
 import { Acl, type AclSettings } from './acl.js';
-import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
+import { type AclRule, claimsIn, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import type { RuleChanges } from './acl-rule-table.js';
 import { RuleWarningCache } from './acl-rule-warnings.js';
 import { type AuthOptions, claimNames } from './auth-options.js';
-import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { type Authorizer, type ClientIdentity, OFFLINE_CLIENT, type Verdict } from './authorizer.js';
 import { whyBarred } from './barred-logins.js';
 import {
   hasConfiguredLogin,
@@ -28,13 +28,15 @@ import {
   LoginStamps,
 } from './login-change.js';
 import { warnOfUncheckedUsers } from './login-order.js';
+import { decodeLogin, withLoginSettings } from './login-permissions.js';
 import { LoginQueue } from './login-queue.js';
-import { closeLogins, configuredRuleParser, type LoginDeps, type Logins, openLogins } from './logins.js';
+import { closeLogins, type LoginDeps, type Logins, openLogins } from './logins.js';
 import { registerHttpAuthorizerMetrics } from './metrics.js';
 import type { UserSource } from './password-authenticator.js';
 import { RevocationTracker } from './revocation-tracker.js';
 import { isThenable } from './safe-callbacks.js';
 import { StoredUserAuthenticator } from './stored-user-authenticator.js';
+import { unsuppliedClaimWarning } from './user-claims.js';
 import { isReadOnly } from './user-record.js';
 
 export interface AccessDeps {
@@ -88,6 +90,7 @@ export class Access implements Authorizer {
   #storedUsers: StoredUserAuthenticator | undefined;
   /** The password users of all listeners. */
   #sources: readonly UserSource[] = [];
+  #configuredClaims: readonly string[] = [];
   #hasConfiguredLogin = false;
   #hasAuthorizerMetrics = false;
   #isClosed = false;
@@ -218,6 +221,46 @@ export class Access implements Authorizer {
     return this.#stamps.loginToStore(client);
   }
 
+  /**
+   * Returns an earlier login with the current claims of its stored user, or with the permissions `next`. A removed user
+   * keeps its last claims, as it keeps its name.
+   */
+  withCurrentClaims(client: ClientIdentity, next?: { readonly login: string | undefined }): ClientIdentity {
+    const { clientId, username, loginPermissions: before } = client;
+    const stored = this.#storedUsers;
+    if (username === undefined || !(next || stored?.has(username)) || !this.#isOfStoredUser(client)) return client;
+    const login = next ? next.login : stored?.loginOf(username);
+    const settings = before === undefined ? undefined : decodeLogin(before).settings;
+    const loginPermissions = settings ? withLoginSettings(login, settings) : login;
+    if (loginPermissions === before) return client;
+    return { ...OFFLINE_CLIENT, clientId, username, loginPermissions, ...(client.due && { due: client.due }) };
+  }
+
+  /** Whether a stored user with the client's name would supply its claims. A stored password login names no method. */
+  #isOfStoredUser({ username = '', loginMethod, loginPermissions }: ClientIdentity): boolean {
+    const login = loginPermissions === undefined ? undefined : decodeLogin(loginPermissions);
+    const method = loginMethod ?? login?.settings?.[0] ?? 'password';
+    if (login?.source === 'user' || method === 'certificate') return true;
+    const isExternal = this.#sources.some((source) => source !== this.#storedUsers && source.hashOf(username));
+    return method === 'password' && login === undefined && !isExternal;
+  }
+
+  /** Whether a password logs this user in, so that its claims are known without a session. */
+  isPasswordUser(username: string): boolean {
+    return this.#sources.some((source) => source.hashOf(username));
+  }
+
+  /** Whether a login method lists the claim, or a stored user has it. */
+  suppliesClaim(name: string): boolean {
+    return claimNames(this.#logins.options).includes(name) || this.#storedUsers?.hasClaim(name) === true;
+  }
+
+  /** Warns of each claim that the configured rules or `others` use and no login supplies, as after a typo. */
+  claimWarnings(others: readonly string[]): string[] {
+    const used = [...this.#configuredClaims, ...others];
+    return [...new Set(used)].filter((name) => !this.suppliesClaim(name)).map(unsuppliedClaimWarning);
+  }
+
   /** The settings that judge a due message. A reload in progress counts, because its disconnections make wills due. */
   get forDueMessages(): Pick<ProposedAccess, 'acl' | 'stamps'> {
     return this.#upcoming ?? { acl: this.acl, stamps: this.#stamps };
@@ -280,8 +323,7 @@ export class Access implements Authorizer {
 
   /** Replaces the configured rules at once. Errors: INVALID_OPTION, in which case nothing has changed. */
   async setRules(rules: readonly string[]): Promise<void> {
-    const { options } = this.#logins;
-    this.#updateRules(new Map([[undefined, rules.map(configuredRuleParser(options))]]));
+    this.#updateRules(new Map([[undefined, rules.map(parseConfiguredRule)]]));
     await this.reloadFiles();
   }
 
@@ -335,6 +377,15 @@ export class Access implements Authorizer {
   async #openStoredUsers(): Promise<StoredUserAuthenticator> {
     if (this.#storedUsers !== undefined) return this.#storedUsers;
     this.#storedUsers = await StoredUserAuthenticator.open(this.#deps, () => this.#history.add('users'));
+    this.#storedUsers.onClaims = (changed, added) => {
+      // Only the name of a certificate can be connected before its user exists.
+      const { standard, byListener } = this.#logins ?? {};
+      const hasCertificates = [standard, ...(byListener?.values() ?? [])].some((one) =>
+        one?.methods.has('certificate'),
+      );
+      this.revocations.add('claims', hasCertificates ? [...changed, ...added] : changed);
+      if (changed.length + added.length > 0) for (const listener of this.#warnings.listeners) listener();
+    };
     this.#watchers.push(this.#storedUsers);
     return this.#storedUsers;
   }
@@ -342,6 +393,10 @@ export class Access implements Authorizer {
   #updateRules(changes: RuleChanges, settings?: AclSettings): void {
     const changed = [...changes].flatMap(([set, after]) => [...this.acl.rules.rulesOf(set), ...after]);
     this.acl.update(changes, settings);
+    const configured = changes.get(undefined);
+    const { shareRules = [] } = this.#logins.options.acl ?? {};
+    if (configured)
+      this.#configuredClaims = [...new Set([...configured, ...shareRules.map(parseConfiguredRule)].flatMap(claimsIn))];
     this.#warnings.refresh(changed);
     for (const listener of this.#ruleListeners) listener();
   }

@@ -4,6 +4,8 @@
 export { type PreSharedKeys, parsePskFile } from '../network/transport/pre-shared-keys.js';
 export type { Loss } from '../storage/losses/data-loss-record.js';
 export { LossStore } from '../storage/losses/loss-store.js';
+/** @internal */
+export type { StoredUser } from './access-store.js';
 export { AccessStore, type Precondition, type User } from './access-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
 export { buildAclRule, publishPermission, type RuleFields } from './acl-rule-builder.js';
@@ -20,7 +22,13 @@ export type {
 } from './enhanced-authenticator.js';
 export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
+/** @internal */
+export { type HashAlgorithm, importHash, matchesImported } from './imported-hash.js';
 export type { JwtOptions } from './jwt-authenticator.js';
 export { parsePasswordFile, readPasswordFile } from './password-file.js';
-export type { PasswordHash, SaltAndKey, ScryptHash } from './password-hash.js';
+export type { ImportedHash, PasswordHash, SaltAndKey, ScryptHash } from './password-hash.js';
+/** @internal */
+export { isPlainClaim } from './topic-placeholders.js';
+/** @internal */
+export { type Claims, checkUserClaims, loginWith, unsuppliedClaimWarning } from './user-claims.js';
 export { USER_ROLES, type UserRole } from './user-record.js';

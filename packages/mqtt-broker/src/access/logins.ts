@@ -5,16 +5,15 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { ListenerOptions } from '../network/transport/listener-options.js';
-import { type AclRule, parseConfiguredRule } from './acl-rule.js';
+import { parseConfiguredRule } from './acl-rule.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
-import { type AuthMethod, type AuthOptions, claimNames } from './auth-options.js';
+import type { AuthMethod, AuthOptions } from './auth-options.js';
 import type { AnonymousPolicy, Authenticator } from './authenticator.js';
 import { CertificateAuthenticator } from './certificate-authenticator.js';
 import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer, type HttpAuthorizerDeps } from './http-authorizer.js';
 import { listenerPolicy, orderOf, type Policy } from './login-order.js';
-import { checkClaims } from './login-permissions.js';
 import type { LoginQueue } from './login-queue.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
@@ -69,16 +68,10 @@ export function hashOn(logins: Logins, listener: string | undefined, username: s
   return sources.find((source) => source.hashOf(username))?.hashOf(username)?.key;
 }
 
-/** The parser also rejects a claim that no authenticator supplies. */
-export const configuredRuleParser =
-  (options: AuthOptions) =>
-  (line: string): AclRule =>
-    checkClaims(parseConfiguredRule(line), claimNames(options));
-
 /** Errors: INVALID_OPTION; MetaError. */
 export async function openLogins(options: AuthOptions, deps: LoginDeps, running?: Logins): Promise<Logins> {
   const { rules = [], shareRules = [], http } = options.acl ?? {};
-  [...rules, ...shareRules].forEach(configuredRuleParser(options));
+  for (const line of [...rules, ...shareRules]) parseConfiguredRule(line);
   const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger: deps.logger };
   const keepsAuthorizer = running && JSON.stringify(http) === JSON.stringify(running.options.acl?.http);
   const httpAuthorizer = keepsAuthorizer
@@ -126,7 +119,10 @@ export function closeLogins({ opened }: Pick<Logins, 'opened'>, kept?: Logins): 
 async function open(method: AuthMethod, options: AuthOptions & Policy, deps: LoginDeps): Promise<OpenedMethod> {
   const { certificate, psk, jwt, http, listenerFile } = options;
   const { admissionTimeoutMs: timeoutMsMax, logger, clock, revocations, queue } = deps;
-  if (method === 'certificate') return { authenticator: new CertificateAuthenticator(certificate, psk) };
+  if (method === 'certificate') {
+    const stored = await deps.storedUsers();
+    return { authenticator: new CertificateAuthenticator(certificate, psk, (name) => stored.loginOf(name)) };
+  }
   if (method === 'jwt' && jwt !== undefined) {
     const { JwtAuthenticator } = await import('./jwt-authenticator.js'); // only tokens need jose
     const authenticator = await JwtAuthenticator.open(jwt, clock, logger, (ids) => revocations.add('key', ids));
@@ -155,6 +151,7 @@ async function openUsers({ users = {}, passwordFile }: AuthOptions, deps: LoginD
       return stored.scramSize;
     },
     scramOf: (username) => (external.some((source) => source.hashOf(username)) ? undefined : stored.scramOf(username)),
+    loginOf: (username) => stored.loginOf(username),
   });
   const sources = [...external, stored];
   const authenticator = new PasswordAuthenticator(sources, deps.queue);

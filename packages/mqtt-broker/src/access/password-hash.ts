@@ -9,7 +9,10 @@
 //   $7$iterations$salt$key                    PBKDF2 with SHA-512. Mosquitto 2.
 //   $argon2id$v=19$m=KiB,t=passes,p=lanes$salt$key      unpadded base64. Mosquitto 2.1, if built with Argon2.
 //
-// Generated passwords use the $6$ format, which earlier releases can verify too.
+// Generated passwords use the $6$ format, which earlier releases can verify too. An imported hash (imported-hash.ts)
+// has this one, where `salting` is the position of the salt, or the number of iterations of PBKDF2:
+//
+//   imported$digest$salting$salt$key          salt and key in base64; the salt may be empty
 
 import { createHash, pbkdf2, pbkdf2Sync, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -36,8 +39,18 @@ export interface ScryptHash extends SaltAndKey {
   readonly parallelization: number;
 }
 
+export const IMPORTED_DIGESTS = ['sha1', 'sha224', 'sha256', 'sha384', 'sha512'] as const;
+
+export interface ImportedHash extends SaltAndKey {
+  readonly kind: 'imported';
+  readonly digest: 'sha1' | 'sha224' | 'sha256' | 'sha384' | 'sha512';
+  /** The position of the salt in a single digest, or the number of iterations of PBKDF2. */
+  readonly salting: 'prefix' | 'suffix' | number;
+}
+
 export type PasswordHash =
   | ScryptHash
+  | ImportedHash
   | (SaltAndKey & { readonly kind: 'sha512' })
   | (SaltAndKey & { readonly kind: 'pbkdf2'; readonly iterations: number })
   | (SaltAndKey & {
@@ -52,7 +65,7 @@ const COST = { cost: 2 ** 14, blockSize: 8, parallelization: 5 } as const;
 const COST_MAX = 2 ** 20;
 /** Limits scrypt's memory, 128 bytes × cost × block size, to 1 GiB. */
 const BLOCKS_MAX = 2 ** 23;
-const ITERATIONS_MAX = 10_000_000;
+export const ITERATIONS_MAX = 10_000_000;
 /** Mosquitto uses 101 iterations, which take about 0.25 ms. */
 const QUICK_ITERATIONS_MAX = 1000;
 const ARGON2_KIB_MAX = 2 ** 20;
@@ -97,9 +110,12 @@ export function hashGeneratedPassword(password: string): string {
   return formatPasswordHash({ kind: 'sha512', salt, key: sha512(secretBytes(password), salt) });
 }
 
-/** Returns whether the hash is not scrypt, or has a lower cost than hashPassword() uses. */
+/**
+ * Returns whether the hash is not scrypt, or has a lower cost than hashPassword() uses. An imported hash stays as it
+ * is, because scrypt would take hours to admit a large fleet after a restart.
+ */
 export function isOutdated(hash: PasswordHash): boolean {
-  if (hash.kind !== 'scrypt') return true;
+  if (hash.kind !== 'scrypt') return hash.kind !== 'imported';
   return hash.cost * hash.blockSize * hash.parallelization < COST.cost * COST.blockSize * COST.parallelization;
 }
 
@@ -112,6 +128,8 @@ export function formatPasswordHash(hash: PasswordHash): string {
       return `$6$${salt}$${key}`;
     case 'pbkdf2':
       return `$7$${hash.iterations}$${salt}$${key}`;
+    case 'imported':
+      return ['imported', hash.digest, hash.salting, salt, key].join('$');
     case 'argon2id': {
       const costs = `m=${hash.memoryKiB},t=${hash.passes},p=${hash.lanes}`;
       return `$argon2id$v=19$${costs}$${unpadded(salt)}$${unpadded(key)}`;
@@ -128,6 +146,7 @@ export function formatPasswordHash(hash: PasswordHash): string {
 export function parsePasswordHash(text: string): PasswordHash | undefined {
   const [scheme, second = '', ...rest] = text.split('$', 8);
   if (scheme === 'scrypt') return parseScrypt([second, ...rest]);
+  if (scheme === 'imported') return parseImported([second, ...rest]);
   if (scheme !== '') return undefined;
   if (second === '6') return parseSha512(rest);
   if (second === '7') return parsePbkdf2(rest);
@@ -138,11 +157,22 @@ export function parsePasswordHash(text: string): PasswordHash | undefined {
 export function fitsQuickHash(password: Buffer, hash: PasswordHash): boolean {
   const { kind, salt, key } = hash;
   if (kind === 'sha512') return timingSafeEqual(sha512(password, salt), key);
+  if (kind === 'imported')
+    return typeof hash.salting === 'string' && timingSafeEqual(saltedDigest(password, hash), key);
   const isQuick = kind === 'pbkdf2' && hash.iterations <= QUICK_ITERATIONS_MAX && key.length <= SHA512_BYTES;
   return isQuick && timingSafeEqual(pbkdf2Sync(password, salt, hash.iterations, key.length, 'sha512'), key);
 }
 
 const sha512 = (password: Buffer, salt: Buffer): Buffer => createHash('sha512').update(password).update(salt).digest();
+
+function saltedDigest(password: Buffer, { digest, salting, salt }: ImportedHash): Buffer {
+  const [first, second] = salting === 'prefix' ? [salt, password] : [password, salt];
+  return createHash(digest).update(first).update(second).digest();
+}
+
+/** Whether a wrong password must also pay for DUMMY_HASH, so that guessing is slow, and timing reveals no user. */
+export const isCheap = ({ kind }: PasswordHash): boolean =>
+  kind === 'sha512' || kind === 'pbkdf2' || kind === 'imported';
 
 /** Must be called from a PasswordHashQueue job. */
 export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<boolean> {
@@ -170,6 +200,18 @@ function parsePbkdf2([count, ...rest]: readonly string[]): PasswordHash | undefi
   const iterations = countOf(count);
   if (iterations < 1 || iterations > ITERATIONS_MAX) return undefined;
   return withSaltAndKey(rest, { kind: 'pbkdf2', iterations });
+}
+
+function parseImported([name, how, saltText = '', keyText = '', ...more]: readonly string[]): PasswordHash | undefined {
+  const digest = IMPORTED_DIGESTS.find((known) => known === name);
+  const salting = how === 'prefix' || how === 'suffix' ? how : countOf(how);
+  const [salt, key] = [bytesOf(saltText), bytesOf(keyText)];
+  if (digest === undefined || more.length > 0 || salt.length > SALT_BYTES_MAX) return undefined;
+  const isLegal =
+    typeof salting === 'string'
+      ? (digest === 'sha256' && key.length === KEY_BYTES) || (digest === 'sha512' && key.length === SHA512_BYTES)
+      : salting >= 1 && salting <= ITERATIONS_MAX && key.length >= 16 && key.length <= KEY_BYTES_MAX;
+  return isLegal ? { kind: 'imported', digest, salting, salt, key } : undefined;
 }
 
 function parseArgon2([version, costs = '', ...rest]: readonly string[]): PasswordHash | undefined {
@@ -216,6 +258,10 @@ async function derive(password: Buffer, hash: PasswordHash): Promise<Buffer> {
       return sha512(password, salt);
     case 'pbkdf2':
       return derivePbkdf2(password, salt, hash.iterations, key.length, 'sha512');
+    case 'imported':
+      return typeof hash.salting === 'string'
+        ? saltedDigest(password, hash)
+        : derivePbkdf2(password, salt, hash.salting, key.length, hash.digest);
     case 'argon2id':
       return argon2id(password, { ...hash, keyBytes: key.length });
     case 'scrypt': {

@@ -10,6 +10,7 @@
 //   - Malformed messages, mandatory extensions, channel binding and another user's authzid are rejected.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { acceptedWith } from './authenticator.js';
 import type {
   EnhancedAuthenticator,
   EnhancedClient,
@@ -24,6 +25,8 @@ export interface ScramSource {
   /** The number of users that have a verifier. */
   readonly scramSize: number;
   scramOf(username: string): ScramVerifier | undefined;
+  /** See UserSource. */
+  loginOf?(username: string): string | undefined;
 }
 
 const NONCE_BYTES = 18;
@@ -53,15 +56,17 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
 
   #userOf(username: string): ScramUser {
     const verifier = this.#source.scramOf(username);
-    if (verifier !== undefined) return { verifier, ifRefused: 'wrong user name or password' };
+    const login = () => this.#source.loginOf?.(username);
+    if (verifier !== undefined) return { verifier, login, ifRefused: 'wrong user name or password' };
     const salt = hmac(this.#secret, username).subarray(0, 16);
     const dummy = { iterations: SCRAM_ITERATIONS, salt, storedKey: randomBytes(32), serverKey: randomBytes(32) };
-    return { verifier: dummy, ifRefused: NO_VERIFIER };
+    return { verifier: dummy, login, ifRefused: NO_VERIFIER };
   }
 }
 
 interface ScramUser {
   readonly verifier: ScramVerifier;
+  readonly login: () => string | undefined;
   /** The reason to log on refusal. It is not sent to the client. */
   readonly ifRefused: string;
 }
@@ -126,7 +131,7 @@ class ScramExchange implements EnhancedExchange {
     const clientKey = Buffer.from(proof.map((byte, i) => byte ^ (signature[i] ?? 0)));
     if (!timingSafeEqual(sha256(clientKey), verifier.storedKey)) return refused(ifRefused);
     const data = Buffer.from(`v=${hmac(verifier.serverKey, authMessage).toString('base64')}`);
-    return { kind: 'accepted', username, data };
+    return { ...acceptedWith(username, begun.login()), data };
   }
 }
 

@@ -40,10 +40,15 @@ export const isPlainClaim = (value: unknown): boolean =>
   typeof value === 'string' && isPlainLevel(value) && !/[\p{Cc}\p{Cs}]/u.test(value);
 
 /** Explains why a claim cannot fill its placeholder, and how that affects an access rule. */
-export function whyNoClaim(name: string, value: string | null | undefined, permission: 'allow' | 'deny'): string {
+export function whyNoClaim(
+  name: string,
+  value: string | null | undefined,
+  permission: 'allow' | 'deny',
+  source: string,
+): string {
   let cause = 'is not a plain topic level';
-  if (value === undefined) cause = 'is missing from its login';
-  else if (value === null) cause = 'is not a string, an integer or a boolean (a list needs mqtt.auth.jwt.list_claims)';
+  if (value === null) cause = 'is not a string, an integer or a boolean (a list needs mqtt.auth.jwt.list_claims)';
   const effect = permission === 'allow' ? 'no allow rule with it applies' : 'it matches any value in a deny rule';
+  if (value === undefined) return `${source} has no claim ${name}, so ${effect}`;
   return `the claim ${name} ${cause}, so ${effect}`;
 }

@@ -2,6 +2,9 @@
 //
 //   {"hash": "scrypt$…", "scram": "SCRAM-SHA-256$…", "role": "operate", "passwordId": "…", "keepConnections": true}
 //
+// `claims` is an object of texts (user-claims.ts). `hash` is "none" for a user that only gives claims to the name of a
+// certificate.
+//
 // `role` is the dashboard role. A user without a role can connect only over MQTT. `scram` is "none" if only the slower
 // hash may be stored. It is absent if the password predates SCRAM support, and the next password login then adds it
 // (stored-user-authenticator.ts).
@@ -14,6 +17,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import {
+  formatPasswordHash,
   hashGeneratedPassword,
   hashPassword,
   isOutdated,
@@ -23,6 +27,7 @@ import {
 import { newPasswords } from './password-hash-queue.js';
 import { saslPrep } from './sasl-prep.js';
 import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerifierOf } from './scram-verifier.js';
+import { type Claims, claimsFrom } from './user-claims.js';
 
 /**
  * Dashboard roles. Each includes the previous ones: `view` shows names and statistics, `read` shows payloads, `operate`
@@ -37,6 +42,8 @@ export const isReadOnly = (role: UserRole | undefined): boolean => role === 'vie
 export interface UserRecord {
   /** Undefined if the hash is unparsable, in which case no password matches. */
   readonly hash: PasswordHash | undefined;
+  readonly hasPassword: boolean;
+  readonly claims: Claims | undefined;
   readonly scram: ScramVerifier | 'none' | 'not yet';
   readonly passwordId: string;
   readonly generated: boolean;
@@ -46,7 +53,9 @@ export interface UserRecord {
 type Fields = { readonly [Name in keyof UserRecord | 'keepConnections']?: unknown };
 
 export interface NewUser {
-  readonly password: string;
+  /** A hash is stored as it is, without a SCRAM verifier. */
+  readonly password: string | PasswordHash;
+  readonly claims?: Claims | undefined;
   /** Set only for a result of generatePassword(). */
   readonly generated?: true | undefined;
   readonly scram: 'kept' | 'none';
@@ -59,10 +68,15 @@ export interface NewUser {
 /** Errors: INVALID_OPTION. */
 export async function encodeUser(user: NewUser): Promise<Buffer> {
   const { password, scram, role, passwordId = randomBytes(9).toString('base64url'), keepConnections, generated } = user;
-  const hash = await hashFor(password, user);
-  const verifier = scram === 'kept' ? await verifierFor(password) : 'none';
-  return Buffer.from(JSON.stringify({ hash, scram: verifier, role, passwordId, keepConnections, generated }));
+  const isText = typeof password === 'string' || Buffer.isBuffer(password);
+  const hash = isText ? await hashFor(password as string, user) : formatPasswordHash(password);
+  const verifier = isText && scram === 'kept' ? await verifierFor(password as string) : 'none';
+  const claims = claimsFrom(user.claims);
+  return Buffer.from(JSON.stringify({ hash, scram: verifier, role, passwordId, keepConnections, generated, claims }));
 }
+
+const NO_PASSWORD = 'none';
+export const WITHOUT_PASSWORD = Buffer.from(JSON.stringify({ hash: NO_PASSWORD, scram: 'none' }));
 
 async function hashFor(password: string, { generated }: Fields): Promise<string> {
   return generated === true ? hashGeneratedPassword(password) : await hashPassword(password);
@@ -84,10 +98,14 @@ export async function withNewHash(record: Buffer, password: string): Promise<Buf
   return Buffer.from(JSON.stringify({ ...fields, hash, passwordId: passwordIdOf(fields) }));
 }
 
-/** Returns the record with the role replaced. */
-export function withRole(record: Buffer, role: UserRole | undefined): Buffer {
-  return Buffer.from(JSON.stringify({ ...fieldsOf(record), role }));
+/** Returns the record with the role and the claims replaced. */
+export function withGrants(record: Buffer, { role, claims }: Pick<UserRecord, 'role' | 'claims'>): Buffer {
+  return Buffer.from(JSON.stringify({ ...fieldsOf(record), role, claims: claimsFrom(claims) }));
 }
+
+/** Parses only a record that may have claims, because this runs for every user at startup. */
+export const claimsOf = (record: Buffer | undefined): Claims | undefined =>
+  record?.includes('"claims"') ? claimsFrom(fieldsOf(record).claims) : undefined;
 
 /**
  * A marker that is written just before a user is deleted, so that brokers leave the user's connections open. Brokers
@@ -123,6 +141,8 @@ export function decodeUser(record: Buffer): UserRecord {
   const verifier = typeof scram === 'string' ? (parseScramVerifier(scram) ?? 'none') : 'not yet';
   return {
     hash: typeof hash === 'string' ? parsePasswordHash(hash) : undefined,
+    hasPassword: hash !== NO_PASSWORD,
+    claims: claimsFrom(fields.claims),
     scram: verifier,
     passwordId: passwordIdOf(fields),
     generated: fields.generated === true,

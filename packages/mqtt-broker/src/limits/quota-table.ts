@@ -80,6 +80,7 @@ export class QuotaTable implements ClientQuotaDeps {
   #sweepCursor = this.#idle.values();
   /** Returns all sessions of the broker. */
   sessions: () => Iterable<QuotaSession> = () => [];
+  onConfigured = (): void => {};
 
   constructor(quotas: readonly Quota[], deps: QuotaTableDeps) {
     this.clock = deps.clock;
@@ -89,6 +90,11 @@ export class QuotaTable implements ClientQuotaDeps {
 
   get names(): string[] {
     return [...this.#quotas.keys()];
+  }
+
+  /** The claims by which quotas count. */
+  get claims(): string[] {
+    return [...this.#quotas.values()].flatMap(({ quota }) => claimOfPer(quota.per) ?? []);
   }
 
   /** Returns whether anything has changed. The caller must then call rejoin() for each connection, and recount(). */
@@ -102,6 +108,7 @@ export class QuotaTable implements ClientQuotaDeps {
     };
     this.#quotas = new Map(quotas.map((quota) => [quota.name, activate(quota)]));
     this.#limitsSessions = quotas.some(({ limits }) => limits.max_sessions !== undefined);
+    this.onConfigured();
     return before.size !== quotas.length || [...this.#quotas].some(([name, one]) => before.get(name) !== one);
   }
 

@@ -3,11 +3,12 @@
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { Access } from '../access/access.js';
-import { claimsIn } from '../access/acl-rule.js';
+import { claimsIn, DENY_ALL } from '../access/acl-rule.js';
 import { defeatedDenials, storedRuleWarnings } from '../access/acl-rule-warnings.js';
-import { type AuthOptions, claimNames } from '../access/auth-options.js';
+import type { AuthOptions } from '../access/auth-options.js';
 import type { ClientIdentity } from '../access/authorizer.js';
-import { identityOf } from '../access/policy-permissions.js';
+import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
+import { type Claims, loginWith } from '../access/user-claims.js';
 import { checkClient } from '../api/in-process/broker-arguments.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from '../connection/authorization-dry-run.js';
 import type { PermissionChanges, PermissionComparison } from '../operations/admin/acl-change-preview.js';
@@ -53,8 +54,12 @@ export class AccessQueries {
     check.string('request.topic', request.topic);
     const identity = this.#admin.identityOf(request.clientId);
     const known = identity?.username === request.username ? identity : undefined;
-    const result = await this.#calls.track(dryRunRequest(this.#connections.deps, request, known?.loginPermissions));
-    return this.#access.hasLoginPermissions ? { ...result, login: known ? 'known' : 'unknown' } : result;
+    const { clientId, username } = request;
+    const { loginPermissions } = this.#access.withCurrentClaims(known ?? identityOf({ clientId, username }));
+    const result = await this.#calls.track(dryRunRequest(this.#connections.deps, request, loginPermissions));
+    if (!this.#access.hasLoginPermissions && loginPermissions === undefined) return result;
+    const isKnown = known ?? loginPermissions ?? (username && this.#access.isPasswordUser(username));
+    return { ...result, login: isKnown ? 'known' : 'unknown' };
   }
 
   /**
@@ -89,6 +94,31 @@ export class AccessQueries {
       { name, rules, auth },
       async (compared) => compared && this.#admin.deletionPreview.ofRules(compared),
     );
+  }
+
+  /** Counts the messages that would be deleted if these users got other claims. */
+  async previewClaims(users: ReadonlyMap<string, Claims>): Promise<PreviewedDeletion | undefined> {
+    const { permissions: before } = this.#connections.deps;
+    if (before === undefined) return undefined;
+    const known = new WeakMap<ClientIdentity, ClientIdentity>();
+    const next = (client: ClientIdentity): ClientIdentity => {
+      const claims = users.get(client.username ?? '');
+      if (claims === undefined) return this.#access.withCurrentClaims(client);
+      const changed = known.get(client) ?? this.#access.withCurrentClaims(client, { login: loginWith(claims) });
+      known.set(client, changed);
+      return changed;
+    };
+    const due = before.under(before.acl);
+    due.logins &&= { ...due.logins, withCurrentClaims: next };
+    const after = {
+      acl: before.acl,
+      isUnpredictable: ({ username = '' }) => !users.has(username),
+      mayPublish: (who, message) => due.mayPublish(who, message),
+      mayRead: (client, topic) => before.mayRead(next(client), topic),
+      maySubscribe: (client, filter, request) => before.maySubscribe(next(client), filter, request),
+    } satisfies Partial<PolicyPermissions>;
+    // Any rule may decide otherwise.
+    return await this.#admin.deletionPreview.ofRules({ before, after, changed: [DENY_ALL], disconnects: true });
   }
 
   /**
@@ -126,7 +156,7 @@ export class AccessQueries {
   ): Promise<{ warnings: string[]; defeated: string[]; unknownClaims: string[] }> {
     const table = this.#access.rulesWith(name, rules).acl.rules;
     const used = table.rulesOf(name).flatMap(claimsIn);
-    const unknownClaims = used.filter((claim) => !claimNames(this.#access.logins.options).includes(claim));
+    const unknownClaims = used.filter((claim) => !this.#access.suppliesClaim(claim));
     const { clock } = this.#connections.deps;
     const defeated = await defeatedDenials(table, name, clock);
     return { warnings: await storedRuleWarnings(table, name, clock), defeated, unknownClaims };
@@ -134,7 +164,11 @@ export class AccessQueries {
 
   /** Returns why the access rules do not let a user read a topic, if that is so. */
   whyUnreadable(username: string, topicName: string): string | undefined {
-    return this.#access.acl.whyDenied(identityOf({ clientId: '', username }), 'subscribe', topicName);
+    return this.#access.acl.whyDenied(
+      this.#access.withCurrentClaims(identityOf({ clientId: '', username })),
+      'subscribe',
+      topicName,
+    );
   }
 
   /** Returns false for the topic of a dead letter whose original topic the user may not read. */

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Access } from '../access/access.js';
-import { type AuthOptions, claimNames } from '../access/auth-options.js';
+import type { AuthOptions } from '../access/auth-options.js';
 import { clientKind } from '../access/client-kinds.js';
 import type { IsStale } from '../access/login-change.js';
 import type { LimitOptions } from '../api/options/options.js';
@@ -73,7 +73,7 @@ export class RuntimeSettings {
       shareGroups: USE_QUEUES,
     });
     const { rules, auth, onAuthApplied, limits = {}, queues } = changes as ServerReconfiguration; // checked below
-    const quotas = given === undefined ? undefined : this.#resolveQuotas(given, auth);
+    const quotas = given === undefined ? undefined : resolveQuotas(given);
     if (quotas !== undefined && Object.keys(changes).length === 1) return await this.#applyQuotas(quotas);
     checkStrings('rules', rules);
     check.object('limits', limits);
@@ -110,10 +110,6 @@ export class RuntimeSettings {
     for (const listener of this.#listeners.all) await listener.renew?.();
   }
 
-  #resolveQuotas(given: QuotaReconfiguration['quotas'], auth = this.#access.logins.options): readonly Quota[] {
-    return resolveQuotas(given, claimNames(auth));
-  }
-
   async #applyQuotas(quotas: readonly Quota[]): Promise<void> {
     if (!this.#quotas.configure(quotas)) return;
     await this.#connections.visit((connection) => connection.rejoinQuotas());
@@ -131,10 +127,10 @@ export class RuntimeSettings {
   }
 
   /** Counts, for each changed quota, the accounts that use more than it would allow. Errors: INVALID_OPTION. */
-  previewQuotas(quotas: QuotaReconfiguration['quotas'], auth?: AuthOptions): Promise<ReadonlyMap<string, number>> {
+  previewQuotas(quotas: QuotaReconfiguration['quotas']): Promise<ReadonlyMap<string, number>> {
     const clients = [...this.#connections.all].filter(
       ({ phase, clientId }) => phase === 'attached' && clientKind(clientId).hasQuota,
     );
-    return this.#quotas.preview(this.#resolveQuotas(quotas, auth), clients);
+    return this.#quotas.preview(resolveQuotas(quotas), clients);
   }
 }

@@ -7,7 +7,7 @@ import { SignJWT } from 'jose';
 import { AccessStore, usersPrefix } from '../../src/access/access-store.js';
 import type { AclOptions } from '../../src/access/index.js';
 import { hashPassword } from '../../src/access/password-hash.js';
-import { encodeUser, type UserRole, withRole } from '../../src/access/user-record.js';
+import { encodeUser, type UserRole, withGrants } from '../../src/access/user-record.js';
 import { TestBroker } from '../../src/testing/index.js';
 import { toFiles } from '../support/test-certificates.js';
 
@@ -21,7 +21,7 @@ const readerOf = ({ running }: TestBroker) =>
 describe('A user with a role', () => {
   async function start(role: UserRole | undefined, acl: AclOptions = {}) {
     const meta = createMemoryMeta();
-    await meta.put(`${usersPrefix('default')}ann`, withRole(RECORD, role));
+    await meta.put(`${usersPrefix('default')}ann`, withGrants(RECORD, { role, claims: undefined }));
     return Object.assign(await TestBroker.start({ meta, auth: { acl } }), { store: new AccessStore(meta) });
   }
 

@@ -385,7 +385,6 @@ describe('A change', () => {
     [{ q: { messagesPerSecond: 0 } }, 'quotas.q.messagesPerSecond is 0'],
     [{ q: { messagePerSecond: 5 } }, 'expected messagesPerSecond'],
     [{ q: { sessionsMax: 1, per: 'tenant' } }, 'expected user, client, all, or claim.NAME'],
-    [{ q: { sessionsMax: 1, per: 'claim.tenant' } }, 'the claim "tenant" is not listed'],
     [{ q: { sessionsMax: 1, users: 'ann' } }, 'quotas.q.users'],
     [{ q: { sessionsMax: 1, users: [] } }, 'quotas.q.users is empty'],
     [{ 'a b': { sessionsMax: 1 } }, 'the quota name "a b"'],
@@ -402,7 +401,7 @@ describe('The accounts [alone: no broker]', () => {
     const clock = new ManualClock();
     const limitReporter = new LimitViolationReporter(clock, nullLogger);
     const claimOf = (login: string, name: string) => JSON.parse(login)[name];
-    return { clock, table: new QuotaTable(resolveQuotas(quotas, ['tenant']), { clock, limitReporter, claimOf }) };
+    return { clock, table: new QuotaTable(resolveQuotas(quotas), { clock, limitReporter, claimOf }) };
   }
 
   it.each([
@@ -413,7 +412,7 @@ describe('The accounts [alone: no broker]', () => {
     ['*b*a', ['aba', 'b.a']],
     ['..a', []],
   ])('of the pattern "%s" are %j', (pattern, names) => {
-    const [quota] = resolveQuotas({ q: { users: [pattern], sessionsMax: 1 } }, []);
+    const [quota] = resolveQuotas({ q: { users: [pattern], sessionsMax: 1 } });
     expect(['', 'a', 'ab', 'aba', 'b.a'].filter((name) => quota && selects(quota, name))).toEqual(names);
   });
 
@@ -477,7 +476,7 @@ describe('A quota burdens only the client that exceeds it', () => {
   it('holds the rate of an account over time, whatever the sizes and client ids', () => {
     const message = fc.record({ clientId: fc.constantFrom(...'abcdef'), size: fc.constantFrom(10, 900, 1500, 9000) });
     const holdsRate = (messages: { clientId: string; size: number }[]) => {
-      const [quota] = resolveQuotas({ q: { bytesPerSecond: KiB } }, []);
+      const [quota] = resolveQuotas({ q: { bytesPerSecond: KiB } });
       const account = new QuotaAccount({ key: '', name: '' }, quota as never, 0);
       let [nowMs, passed] = [0, 0];
       for (const { clientId, size } of messages) {

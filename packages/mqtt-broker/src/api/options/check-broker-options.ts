@@ -5,14 +5,13 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import type { AclRule } from '../../access/acl-rule.js';
+import { type AclRule, parseConfiguredRule } from '../../access/acl-rule.js';
 import { RuleTable } from '../../access/acl-rule-table.js';
 import { RuleWarningCache } from '../../access/acl-rule-warnings.js';
 import type { AuthOptions } from '../../access/auth-options.js';
 import { HttpAuthenticator } from '../../access/http-authenticator.js';
 import { HttpAuthorizer } from '../../access/http-authorizer.js';
 import { listenerPolicy, orderOf, warnOfUncheckedUsers } from '../../access/login-order.js';
-import { configuredRuleParser } from '../../access/logins.js';
 import { configuredUsers } from '../../access/password-authenticator.js';
 import { readPasswordFile } from '../../access/password-file.js';
 import { checkQuic } from '../../network/transport/quic-listener.js';
@@ -121,11 +120,14 @@ async function checkAuth(
   check: Check,
 ): Promise<void> {
   const { users = {}, passwordFile, jwt, http, acl } = options;
-  const parse = configuredRuleParser(options);
   const rules: AclRule[] = [];
-  await forEachTimeSliced(clock, acl?.rules ?? [], (rule) => void check('rules', () => rules.push(parse(rule))));
+  await forEachTimeSliced(
+    clock,
+    acl?.rules ?? [],
+    (rule) => void check('rules', () => rules.push(parseConfiguredRule(rule))),
+  );
   const checks: (() => unknown)[] = [
-    ...(acl?.shareRules ?? []).map((rule) => () => parse(rule)),
+    ...(acl?.shareRules ?? []).map((rule) => () => parseConfiguredRule(rule)),
     ...Object.entries(users).map(
       ([name, hash]) =>
         () =>

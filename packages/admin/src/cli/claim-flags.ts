@@ -1,0 +1,17 @@
+// Claims on the command line, as NAME=VALUE. Pure.
+
+import type { Claims } from '@robustmq/mqtt-broker/access';
+import { RuntimeError } from '@robustmq/node-runtime';
+
+/** Errors: USAGE. */
+export function parseClaims(pairs: readonly string[]): Claims {
+  const claims = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
+    if (name === undefined)
+      throw new RuntimeError('USAGE', `"${pair}" is not a claim: use NAME=VALUE, as in tenant=acme`);
+    if (claims.has(name)) throw new RuntimeError('USAGE', `the claim ${name} is given twice: it can have one value`);
+    claims.set(name, value);
+  }
+  return Object.fromEntries(claims);
+}

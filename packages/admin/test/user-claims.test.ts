@@ -1,0 +1,139 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
+
+// The claims and imported hashes of users, through the commands of a whole server.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { assert } from '@robustmq/stdx/assert';
+import { eventually } from '@robustmq/stdx/internal/waits';
+import { ConfiguredServer } from './configured-server.js';
+
+const SALT = '00ff17a2c4d95b6e00ff17a2c4d95b6e';
+const PASSWORD = 'pässword';
+const SUFFIX = '--hash sha256 --salt-position suffix';
+/** Computed by emqx_passwd:hash/2 of EMQX 5.8.9. */
+const HASHES = {
+  '--hash sha256 --salt-position prefix': '07318ea9b4cb88fda5680dae374bdc7b0ba2fcebe30ce45b97a8c087c67219f8',
+  [SUFFIX]: 'eccdc9fdbda509f0fbf0b4c7fe31cd7dea41dfcc200ea6d1a28e378b72a97eaf',
+  '--hash sha256 --salt-position disable': '3478267B5612791B40988906B3A7897EB6AB501E04B95ED32F99D0AFDF669D9C',
+  '--hash sha512 --salt-position prefix':
+    '29ecb1a24663105d65853993cd667237972b434e9cac826e5bd1f41871936fb5766f50226d290c85fa56b016da79e6624ef0ca3fd4af20de92dcec9dcf911e57',
+  '--hash sha512 --salt-position suffix':
+    '10def3ffdfa2fa529570c23c53cd6b237bffa31b31eca19d6aee74ab0b79e60c152652882dac721ae6d9720d2f2163cc2dbabb5779af542dabbdd434d04aedac',
+  '--hash pbkdf2 --mac-fun sha256 --iterations 4096':
+    'dc0e22508b91bf6fbb4bdb1c08702678bad10abf514d8e53122f21e01123da57',
+  '--hash pbkdf2 --mac-fun sha --iterations 10': 'ad840704a0403a48d449a19bc1c5585d5cc7fb32',
+  '--hash pbkdf2 --mac-fun sha512 --iterations 100': '6e4ceddf52f358fa3a3332e899c057bf02731579cc570c46',
+};
+
+let server: ConfiguredServer;
+beforeAll(async () => {
+  server = await ConfiguredServer.start({ 'mqtt.acl.rules': ['allow all ${claim.tenant}/#'] });
+});
+afterAll(() => server[Symbol.asyncDispose]());
+
+function meta() {
+  assert(server.node.facts.meta !== undefined, 'the server has started');
+  return server.node.facts.meta;
+}
+const userOf = (name: string) => new AccessStore(meta()).user(name);
+const emqxFile = (name: string, hash = HASHES[SUFFIX], isSuperuser = false) =>
+  `user_id,password_hash,salt,is_superuser\n${name},${hash},${SALT},${isSuperuser}\n`;
+
+function provision(text: string, flags: string, input = '') {
+  const file = join(server.directory, 'users.csv');
+  writeFileSync(file, text);
+  return server.run(`users provision ${file} ${flags} --yes`.replace('  ', ' '), { input });
+}
+
+const expectReadable = (username: string, filters: string[]) =>
+  eventually(async () =>
+    expect(await server.readable(['a/#', 'b/#'], { username, password: PASSWORD })).toEqual(filters),
+  );
+
+it('warns of a claim that no login supplies', () => {
+  expect(server.warnings).toContainEqual(expect.stringContaining('no login supplies the claim "tenant"'));
+});
+
+it('`users add` and `users set-claims` decide what a password may read, and `why` needs no session', async () => {
+  const why = async (topic: string) => (await server.run(`why absent publish ${topic} --user ann`)).text;
+  await server.run('users add --claim tenant=a --claim site=x=1 ann --yes', { input: PASSWORD });
+  await expectReadable('ann', ['a/#']);
+  expect((await server.run('users list')).text).toMatch(/ann .* site=x=1 tenant=a/);
+  expect(await why('a/x')).toContain('may publish');
+  await server.run('users set-claims ann tenant=b --yes');
+  await expectReadable('ann', ['b/#']);
+  await server.run('users set-claims ann --yes');
+  await eventually(async () => expect(await why('b/x')).toContain('its user has no claim tenant'));
+  expect(await why('b/x')).not.toContain('of its login');
+});
+
+it.each([
+  ['tenant', 'is not a claim'],
+  ['tenant=', 'is empty'],
+  ['tenant=a tenant=b', 'given twice'],
+  ['a}b=c', 'cannot name a claim'],
+  [`tenant=${'x'.repeat(1024)}`, 'the limit is 1024'],
+  ['', 'not found'],
+])('refuses the claims of case %#', async (claims, why) => {
+  expect((await server.run(`users set-claims nobody --yes ${claims}`.trim())).text).toContain(why);
+  expect(await userOf('nobody')).toBeUndefined();
+});
+
+it.each(Object.entries(HASHES))('a device keeps its password, and its hash, with %s', async (flags, hash) => {
+  const name = flags.replace(/\W+/g, '_');
+  const text = `\ufeff${emqxFile(name, hash).replaceAll('\n', '\r\n')}`;
+  expect(await provision(text, `${flags} --claim tenant=a --test-user ${name}`, PASSWORD)).toMatchObject({
+    outcome: 0,
+  });
+  const imported = await userOf(name);
+  await expectReadable(name, ['a/#']);
+  expect((await server.open().connect({ username: name, password: 'password' })).reasonCode).toBe(0x86);
+  expect(await userOf(name)).toEqual(imported);
+});
+
+it.each([
+  [emqxFile('x'), '--hash sha256 --salt-position prefix --test-user x', 'does not match its hash'],
+  [emqxFile('x'), `${SUFFIX} --test-user y`, 'has no user y'],
+  [emqxFile('x'), '--hash sha256', 'needs --salt-position'],
+  [emqxFile('x'), '--hash sha512 --salt-position suffix', 'users.csv:2: the hash has 64 digits'],
+  [emqxFile('x'), '--hash bcrypt', 'bcrypt hashes are not supported'],
+  [`${emqxFile('x')}y,$2b$10$${'a'.repeat(53)},,false`, SUFFIX, 'users.csv:3: the hash is bcrypt'],
+  [emqxFile('x'), `${SUFFIX} --user-id-type clientid`, 'logins by client id'],
+  [emqxFile('x'), '--output never.csv', "this is EMQX's import format"],
+  ['username,tenant\nx,a\ny,\n', '--without-passwords --claim-column tenant', 'users.csv:3: the claim tenant is empty'],
+])('stores nothing in case %#', async (text, flags, why) => {
+  expect(await provision(text, flags, PASSWORD)).toEqual({ outcome: 'USAGE', text: expect.stringContaining(why) });
+  expect(await userOf('x')).toBeUndefined();
+});
+
+it('reports superusers, and a column gives imported users their claims without changing their passwords', async () => {
+  expect((await provision(emqxFile('root', undefined, true), SUFFIX)).text).toMatch(/superusers.*: root/);
+  await provision(
+    'username;tenant\nroot;b\ngateway;a\n',
+    '--without-passwords --claim-column tenant --existing replace',
+  );
+  await expectReadable('root', ['b/#']);
+  expect(await userOf('gateway')).toMatchObject({ hasPassword: false, claims: { tenant: 'a' } });
+});
+
+it('refuses claims and hashes while a broker of the previous release may return', async () => {
+  const record = {
+    source: 'own',
+    hasFile: false,
+    supplies: [],
+    storesData: true,
+    digests: {},
+    retention: {},
+    restartRequired: [],
+  };
+  await meta().put('settings/brokers/2', Buffer.from(JSON.stringify(record)));
+  const refusal = /need all nodes upgraded.* node 2\b/;
+  expect((await server.run('users set-claims late tenant=a --yes')).text).toMatch(refusal);
+  expect((await provision(emqxFile('late'), SUFFIX)).text).toMatch(refusal);
+  expect(await userOf('late')).toBeUndefined();
+  await meta().delete({ key: 'settings/brokers/2' });
+  expect((await server.run('users set-claims late tenant=a --yes')).outcome).toBe(0);
+});
