@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { showResult } from '../components/action-notice.js';
 import { Confirm, deletesData } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText, Warnings } from '../components/error-text.js';
@@ -24,50 +25,137 @@ const USER_ROLES = ['none', ...ROLES] as const;
 
 export function Users(): JSX.Element {
   const { data, error, refetch } = useWholeList<UserList>('/users');
-  const [firstLogin, setFirstLogin] = useState<Preview>();
+  const [warned, setWarned] = useState<{ readonly username: string | undefined; readonly preview: Preview }>();
   const add = async (form: FormData): Promise<string | undefined> => {
-    const user = { username: fieldValue(form, 'name'), password: form.get('password'), role: form.get('role') };
-    // The first user ends anonymous access, so the operator sees the affected clients first.
-    const preview = data?.items.length === 0 && !firstLogin ? await dryRun('POST', '/users', user) : undefined;
-    setFirstLogin(preview && deletesData(preview) ? preview : undefined);
-    if (preview && deletesData(preview)) return undefined;
+    const username = fieldValue(form, 'name');
+    const claims = claimsIn(form);
+    const user = {
+      username,
+      password: form.get('password') || undefined,
+      role: form.get('role'),
+      ...(Object.keys(claims).length > 0 && { claims }),
+    };
+    // The first user locks other clients out, so the operator sees the warnings first.
+    const preview = data?.items.length ? undefined : await dryRun('POST', '/users', user);
+    const isSeen = warned?.username === username && `${warned?.preview.warnings}` === `${preview?.warnings}`;
+    setWarned(preview?.warnings && !isSeen ? { username, preview } : undefined);
+    if (preview?.warnings && !isSeen) return undefined;
     return change('POST', '/users', user).finally(refetch);
   };
   const columns: Column<User>[] = [
-    { name: 'User', cell: ({ username }) => <b dir="auto">{username}</b> },
+    {
+      name: 'User',
+      cell: ({ username, hasPassword }) => (
+        <>
+          <b dir="auto">{username}</b> {hasPassword === false && <span class="dim">no password</span>}
+        </>
+      ),
+    },
     { name: 'Dashboard role', cell: ({ role }) => role ?? 'none' },
+    { name: 'Claims', cell: ({ claims }) => <span dir="auto">{linesOf(claims).join(', ') || 'none'}</span> },
     { cell: (user) => <UserActions user={user} onChange={refetch} /> },
   ];
+  const disconnects = warned?.preview.wouldDelete['anonymousConnections'] !== undefined;
+  const confirmation = disconnects ? 'Save and disconnect them' : 'Save anyway';
   return (
     <>
-      <p>Users and devices that authenticate with a password. The role determines their dashboard permissions.</p>
+      <p>
+        Users and devices that log in with a password or a certificate. The role determines their dashboard permissions.
+        Access rules and quotas can use their claims, such as <code>tenant=acme</code>.
+      </p>
       <ErrorText error={error} />
       <DataTable class="stack users" columns={columns} items={data?.items ?? []} keyOf={({ username }) => username} />
       {data?.items.length === 0 && <p class="dim">No users yet.</p>}
       <section>
         <h2>Add a user</h2>
-        <Warnings warnings={firstLogin?.warnings} />
-        <ChangeForm verb={firstLogin ? 'Save and disconnect them' : 'Save'} act={add}>
+        <p class="dim">The name of a certificate needs only claims.</p>
+        <ChangeForm verb={warned ? confirmation : 'Save'} act={add}>
           <Input label="Name" name="name" autocomplete="off" required />
-          <PasswordField />
+          <PasswordField isOptional />
           <RoleField roles={USER_ROLES} initial="none" />
+          <ClaimsField initial={{}} />
         </ChangeForm>
+        <Warnings warnings={warned?.preview.warnings} />
       </section>
     </>
   );
 }
 
-function UserActions({ user: { username, role }, onChange }: { user: User; onChange: () => void }): JSX.Element {
+const linesOf = (claims: User['claims'] | undefined): string[] => Object.entries(claims ?? {}).map((pair) => pair.join('='));
+
+function claimsIn(form: FormData): User['claims'] {
+  const claims = new Map<string, string>();
+  for (const line of (fieldValue(form, 'claims') ?? '').split('\n').filter((one) => one.trim() !== '')) {
+    const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(line)?.map((part) => part.trim()) ?? [];
+    if (name === undefined) throw new Error(`"${line.trim()}" is not a claim. Use NAME=VALUE, as in tenant=acme.`);
+    if (claims.has(name)) throw new Error(`The claim ${name} is given twice. It can have one value.`);
+    claims.set(name, value);
+  }
+  return Object.fromEntries(claims);
+}
+
+const ClaimsField = ({ initial }: { initial: User['claims'] | undefined }): JSX.Element => {
+  const [text] = useState(linesOf(initial).join('\n')); // polling must not replace what is being edited
+  return (
+    <label>
+      Claims, one NAME=VALUE per line
+      <textarea name="claims" rows={2} spellcheck={false} defaultValue={text} />
+    </label>
+  );
+};
+
+/** The consequences depend on what is typed, so a change that would delete something is confirmed a second time. */
+function EditClaims({ user, onChange }: { user: User; onChange: () => void }): JSX.Element {
+  const [opened, setOpened] = useState<User>();
+  const [seen, setSeen] = useState<{ readonly text: string; readonly preview: Preview }>();
+  const close = (): void => {
+    setOpened(undefined);
+    setSeen(undefined);
+  };
+  if (opened === undefined)
+    return (
+      <button type="button" class="plain" onClick={() => setOpened(user)}>
+        Change the claims…
+      </button>
+    );
+  const { username, revision } = opened;
+  const save = async (form: FormData): Promise<undefined> => {
+    const input = { username, claims: claimsIn(form) };
+    const text = JSON.stringify(input);
+    const preview = seen?.text === text ? undefined : await dryRun('PUT', USER, input, { revision }).finally(onChange);
+    if (preview && (deletesData(preview) || preview.warnings)) return void setSeen({ text, preview });
+    await showResult(change('PUT', USER, input, { revision }).finally(onChange));
+    return void close();
+  };
+  return (
+    <div class="sure">
+      <p>A change closes the connections of {username}. Its clients lose the queued messages that the new claims deny.</p>
+      <ChangeForm verb={seen ? 'Change them anyway' : 'Change the claims'} act={save}>
+        <ClaimsField initial={opened.claims} />
+      </ChangeForm>
+      <div aria-live="polite">
+        {seen && <p>{seen.preview.message}</p>}
+        <Warnings warnings={seen?.preview.warnings} />
+      </div>
+      <button type="button" onClick={close}>
+        Cancel
+      </button>
+    </div>
+  );
+}
+
+function UserActions({ user, onChange }: { user: User; onChange: () => void }): JSX.Element {
+  const { username, role, revision } = user;
   const set = (field: 'password' | 'role') => (form: FormData) =>
-    change('PUT', USER, { username, [field]: form.get(field) }).finally(onChange);
+    change('PUT', USER, { username, [field]: form.get(field) }, { revision }).finally(onChange);
   const [hasTokens, setHasTokens] = useState(false);
   const previewRemoval = async (): Promise<Preview> => {
-    const { warnings = [], ...preview } = await dryRun('DELETE', USER, { username });
+    const { warnings = [], ...preview } = await dryRun('DELETE', USER, { username }, { revision });
     setHasTokens(warnings.some((warning) => REVOKE_ADVICE.test(warning)));
     return { ...preview, warnings: warnings.map((warning) => warning.replace(REVOKE_ADVICE, '')) };
   };
   const remove = (form: FormData) =>
-    change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }).finally(onChange);
+    change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }, { revision }).finally(onChange);
   const own =
     username === login.value?.username
       ? ' This is your own account. Without the admin role, you cannot undo the change.'
@@ -90,6 +178,7 @@ function UserActions({ user: { username, role }, onChange }: { user: User; onCha
         verb="Change the role"
         act={set('role')}
       />
+      <EditClaims user={user} onChange={onChange} />
       <Confirm
         label="Remove…"
         isPlain
@@ -110,8 +199,8 @@ const RevokeTokensField = (): JSX.Element => (
   </label>
 );
 
-const PasswordField = (): JSX.Element => (
-  <Input label="Password" name="password" type="password" autocomplete="new-password" required />
+const PasswordField = ({ isOptional = false }: { isOptional?: boolean }): JSX.Element => (
+  <Input label="Password" name="password" type="password" autocomplete="new-password" required={!isOptional} />
 );
 
 export function RoleField({ roles, initial }: { roles: readonly (Role | 'none')[]; initial: string }): JSX.Element {
