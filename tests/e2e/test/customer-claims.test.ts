@@ -22,8 +22,7 @@ quotas.customers = { per = "claim.tenant", messages_per_second = ${RATE} }
 
 let cluster: ServingTogether;
 beforeAll(async () => {
-  // Node 3 has listener processes, if this platform supports them.
-  cluster = await ServingTogether.start(NODES, (node) => (node === 3 ? { 'mqtt.processes': 'auto' } : {}));
+  cluster = await ServingTogether.start(NODES);
 }, 180_000);
 afterEach(cleanUp);
 afterAll(() => cluster[Symbol.asyncDispose]());

@@ -81,7 +81,8 @@ export function Users(): JSX.Element {
   );
 }
 
-const linesOf = (claims: User['claims'] | undefined): string[] => Object.entries(claims ?? {}).map((pair) => pair.join('='));
+const linesOf = (claims: User['claims'] | undefined): string[] =>
+  Object.entries(claims ?? {}).map((pair) => pair.join('='));
 
 function claimsIn(form: FormData): User['claims'] {
   const claims = new Map<string, string>();
@@ -129,7 +130,9 @@ function EditClaims({ user, onChange }: { user: User; onChange: () => void }): J
   };
   return (
     <div class="sure">
-      <p>A change closes the connections of {username}. Its clients lose the queued messages that the new claims deny.</p>
+      <p>
+        A change closes the connections of {username}. Its clients lose the queued messages that the new claims deny.
+      </p>
       <ChangeForm verb={seen ? 'Change them anyway' : 'Change the claims'} act={save}>
         <ClaimsField initial={opened.claims} />
       </ChangeForm>
@@ -155,7 +158,9 @@ function UserActions({ user, onChange }: { user: User; onChange: () => void }): 
     return { ...preview, warnings: warnings.map((warning) => warning.replace(REVOKE_ADVICE, '')) };
   };
   const remove = (form: FormData) =>
-    change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }, { revision }).finally(onChange);
+    change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }, { revision }).finally(
+      onChange,
+    );
   const own =
     username === login.value?.username
       ? ' This is your own account. Without the admin role, you cannot undo the change.'
