@@ -6,6 +6,7 @@ import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 const LONG = { cleanup: 'delete', retentionMs: 30 * DAY_MS } as const;
 const SHORT = { cleanup: 'delete', retentionMs: 1_000 } as const;
@@ -146,4 +147,37 @@ it.each([
   }
   expect(filesWithSecret(world.disk)).toEqual([]);
   await journal.close();
+});
+
+it('a record that compaction has merged with newer ones is erased within twice the retention', async () => {
+  const world = new SimulatedJournal({ diskCheckIntervalMs: HOUR_MS, retentionIntervalMs: HOUR_MS });
+  const passHours = async (hours: number) => {
+    for (let hour = 0; hour < hours; hour++) await world.clock.advanceAndSettle(HOUR_MS);
+  };
+  const journal = await world.start();
+  const shard = await journal.storage.createShard('shared', { cleanup: 'delete', retentionMs: 7 * DAY_MS });
+  await journal.storage.append(shard, texts('SECRET'));
+  await passHours(6 * 24);
+  await journal.storage.append(shard, texts('delivered'.repeat(500), 'queued'));
+  await passHours(12);
+  await journal.storage.reclaimRecords(shard, { bounds: [1, 2], examinedTo: 3, urgency: 'routine' });
+  await passHours(6 * 24);
+  expect(filesWithSecret(world.disk)).not.toEqual([]);
+  await passHours(36);
+  expect(filesWithSecret(world.disk)).toEqual([]);
+  await journal.close();
+});
+
+it('a shorter retention erases a quiet shard within 20 minutes of a restart', async () => {
+  const world = new SimulatedJournal({ diskCheckIntervalMs: MINUTE_MS });
+  const { journal } = await filled(world);
+  await journal.close();
+  world.clock.advance(2 * HOUR_MS);
+  const restarted = await world.start();
+  await restarted.storage.createShard('leaving', SHORT);
+  await pass(world, 9);
+  expect(filesWithSecret(world.disk)).not.toEqual([]);
+  await pass(world, 11);
+  expect(filesWithSecret(world.disk)).toEqual([]);
+  await restarted.close();
 });
