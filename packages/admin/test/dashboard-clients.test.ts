@@ -231,6 +231,19 @@ it('"why" does not call a queue with an unacknowledged message empty', async () 
   );
 });
 
+it('"why" does not deny that messages wait in the share group of an offline client', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const door = await api.broker.connect({ clientId: 'door', ...KEPT });
+  for (const filter of ['command', '$share/doors/jobs']) await door.subscribe(filter, { qos: 1 });
+  door.disconnect();
+  await api.broker.idle();
+  await api.ask('/publish', { body: { topic: 'jobs', payload: 'open', qos: 1 } });
+  expect((await api.why({ action: 'receive', clientId: 'door', topic: 'command' })).message).toBe(
+    'door is offline, and nothing is queued for it outside its share groups.',
+  );
+});
+
 it('"why" warns that new rules will delete the queue of an offline client', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
