@@ -60,7 +60,8 @@ it('stores exactly one of several simultaneous changes on two nodes', async () =
 it.each([
   ['if-match', '*', 200],
   ['if-match', '"0", TAG', 200],
-  ['if-match', 'W/TAG', 412],
+  ['if-match', 'W/TAG', 200],
+  ['if-match', 'W/"0"', 412],
   ['if-match', '42', 400],
   ['if-match', '', 400],
   ['if-none-match', '*', 412],
@@ -69,6 +70,13 @@ it.each([
 ])('answers %s: %s with %d', async (header, value, status) => {
   expect((await put('allow all second/#', { [header]: value.replace('TAG', tag) })).status).toBe(status);
   expect(await storedRules()).toEqual([status === 200 ? 'allow all second/#' : 'allow all first/#']);
+});
+
+it('accepts a rule set as it was read', async () => {
+  const { name, ...body } = (await api.ask(PATH)).body;
+  expect((await api.ask(PATH, { method: 'DELETE' })).status).toBe(200);
+  expect((await api.ask('/authorization/rules', { body: { name, ...body } })).status).toBe(201);
+  expect((await api.ask(PATH, { method: 'PUT', body })).status).toBe(200);
 });
 
 it('refuses a condition that the operation would not check', async () => {

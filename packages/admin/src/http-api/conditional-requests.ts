@@ -25,10 +25,9 @@ export function preconditionOf(route: Route, headers: IncomingHttpHeaders): Prec
       return;
     }
     const matching = ['*', entityTag(revision)];
-    // If-Match compares strongly, so a weak tag never matches. If-None-Match compares weakly.
     if (required !== undefined && !required.some((tag) => matching.includes(tag)))
       throw failed(`It was changed after you read it, and has the revision ${revision}.`);
-    if (excluded?.some((tag) => matching.includes(tag.replace(/^W\//, ''))))
+    if (excluded?.some((tag) => matching.includes(tag)))
       throw failed(`It already exists, with the revision ${revision}.`);
   };
 }
@@ -38,7 +37,8 @@ function parseTags(header: string, value: string): string[] {
   const tags = value.match(ENTITY_TAG);
   if (tags === null || /[^\s,]/.test(value.replace(ENTITY_TAG, '')))
     throw invalidField(header, 'must be a revision in double quotes, such as "42", or *');
-  return tags;
+  // RFC 9110 lets no weak tag satisfy If-Match. But a proxy that compresses weakens the tag of the same revision.
+  return tags.map((tag) => tag.replace(/^W\//, ''));
 }
 
 const failed = (reason: string): OperationError =>

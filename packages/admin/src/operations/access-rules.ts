@@ -78,6 +78,7 @@ export const setRuleSet = defineOperation({
       .array(z.string().max(65_535))
       .max(10_000)
       .describe('Each `allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER`.'),
+    revision: z.number().optional().describe('Ignored, so that a set can be sent as it was read. Use `If-Match`.'),
   }),
   previewOutput: RuleSetPreview,
   preview: previewRules,
