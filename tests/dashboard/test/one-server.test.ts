@@ -262,6 +262,43 @@ inBrowser('the Queues page', () => {
   });
 });
 
+inBrowser('a list with pages', () => {
+  test('turns a page for each of several quick clicks', async () => {
+    const queue = { topicFilter: 'paged/#', maxDeliveries: 1, consumers: ['*'] };
+    await operator.api('PATCH', '/queues/paged', queue);
+    const worker = await connect(url, {
+      protocolVersion: 5,
+      customHandleAcks: (_topic, _payload, _packet, done) => done(0x80),
+    });
+    await worker.subscribeAsync('$share/paged/paged/#', { qos: 1 });
+    for (let job = 0; job < 61; job++) await worker.publishAsync(`paged/${job}`, 'x', { qos: 1 });
+    const page = await operator.view('queues?name=paged');
+    await page.getByText('61, oldest first').waitFor();
+    for (const clickCount of [1, 2, 3]) {
+      await page.getByRole('button', { name: 'Next page', disabled: false }).hover();
+      await page.mouse.down({ clickCount });
+      await page.mouse.up({ clickCount });
+      await page.getByRole('cell', { name: `paged/${20 * clickCount}`, exact: true }).waitFor();
+    }
+    expect(await button(page, 'Next page').count()).toBe(0);
+  });
+});
+
+inBrowser('a trace', () => {
+  test('drops the space after an address, and points out the space after a client id', async () => {
+    const page = await operator.view('traces');
+    await page.getByLabel('Type').selectOption('address');
+    await page.getByLabel('Value').fill('192.0.2.1 ');
+    await button(page, 'Start').click();
+    await page.getByText('The trace has started.').waitFor();
+    expect((await operator.api('GET', '/traces')).items).toMatchObject([{ value: '192.0.2.1' }]);
+    await page.getByLabel('Type').selectOption('client');
+    await page.getByLabel('Value').fill('pump ');
+    await button(page, 'Start').click();
+    await page.getByText('begins or ends with a space').waitFor();
+  });
+});
+
 inBrowser('a logout', () => {
   test('that fails says so, and one that succeeds ends the login', async () => {
     const own = await logIn(browser, ['--data-path', dataPath]);

@@ -112,3 +112,14 @@ inBrowser('the Users page', () => {
     await shows(page, 'User ann removed');
   });
 });
+
+inBrowser('a confirmation on a phone', () => {
+  test('has its field below its question', async () => {
+    await operator.api('POST', '/users', { username: 'narrow', password: 'a long password 123' });
+    const { page, row } = await openAction('narrow', 'Set a password…');
+    await page.setViewportSize({ width: 390, height: 800 });
+    const question = await row.getByText('Set a new password').boundingBox();
+    const field = await row.getByLabel('Password').boundingBox();
+    expect(field?.x).toBe(question?.x);
+  });
+});

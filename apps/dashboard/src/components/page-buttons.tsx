@@ -11,13 +11,14 @@ export function PageButtons({ cursors, nextCursor, onChange }: PageButtonsProps)
   return (
     <>
       {cursors.length > 0 && (
-        <button type="button" onClick={() => onChange(cursors.slice(0, -1))}>
+        <button type="button" data-repeatable onClick={() => onChange(cursors.slice(0, -1))}>
           Previous page
         </button>
       )}
       {nextCursor !== undefined && (
         <button
           type="button"
+          data-repeatable
           disabled={nextCursor === cursors.at(-1)}
           onClick={() => onChange([...cursors, nextCursor])}
         >

@@ -5,7 +5,7 @@ import { showResult } from '../components/action-notice.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { ChangeForm, exactValue, Select } from '../components/submit-form.js';
+import { ChangeForm, exactValue, fieldValue, Select } from '../components/submit-form.js';
 import { Name } from '../components/truncated-name.js';
 import { change, post } from '../data/api-client.js';
 import type { Trace, TraceEntry, TraceList } from '../data/api-types.js';
@@ -40,12 +40,13 @@ function RunningTraces({ chosen }: { chosen: string | null }): JSX.Element {
   const start = async (form: FormData): Promise<string> => {
     const trace = await post<Trace>('/traces', {
       type: form.get('type'),
-      value: exactValue(form, 'value'),
+      value: (form.get('type') === 'address' ? fieldValue : exactValue)(form, 'value'),
       includePayloads: form.has('payloads'),
     });
     refetch();
     navigate('traces', { id: trace.id });
-    return 'The trace has started.';
+    const hasSpace = trace.value !== trace.value.trim();
+    return `The trace has started.${hasSpace ? ' Its value begins or ends with a space, which is part of the name.' : ''}`;
   };
   const traceLink = ({ id, type, value }: Trace): JSX.Element => (
     <a href={link('traces', { id })} aria-current={id === chosen ? 'true' : undefined}>
