@@ -5,7 +5,7 @@ import { Confirm, deletesData } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText, Warnings } from '../components/error-text.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
-import { change, dryRun } from '../data/api-client.js';
+import { change, dryRun, RequestError } from '../data/api-client.js';
 import type { Preview, Role, User, UserList } from '../data/api-types.js';
 import { login, ROLES } from '../data/login-state.js';
 import { useWholeList } from '../data/use-polling.js';
@@ -84,12 +84,14 @@ export function Users(): JSX.Element {
 const linesOf = (claims: User['claims'] | undefined): string[] =>
   Object.entries(claims ?? {}).map((pair) => pair.join('='));
 
+const invalid = (detail: string): RequestError => new RequestError({ status: 400, detail });
+
 function claimsIn(form: FormData): User['claims'] {
   const claims = new Map<string, string>();
   for (const line of (fieldValue(form, 'claims') ?? '').split('\n').filter((one) => one.trim() !== '')) {
     const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(line)?.map((part) => part.trim()) ?? [];
-    if (name === undefined) throw new Error(`"${line.trim()}" is not a claim. Use NAME=VALUE, as in tenant=acme.`);
-    if (claims.has(name)) throw new Error(`The claim ${name} is given twice. It can have one value.`);
+    if (name === undefined) throw invalid(`"${line.trim()}" is not a claim. Use NAME=VALUE, as in tenant=acme.`);
+    if (claims.has(name)) throw invalid(`The claim ${name} is given twice. It can have one value.`);
     claims.set(name, value);
   }
   return Object.fromEntries(claims);
@@ -99,8 +101,8 @@ const ClaimsField = ({ initial }: { initial: User['claims'] | undefined }): JSX.
   const [text] = useState(linesOf(initial).join('\n')); // polling must not replace what is being edited
   return (
     <label>
-      Claims, one NAME=VALUE per line
-      <textarea name="claims" rows={2} spellcheck={false} defaultValue={text} />
+      Claims, one per line
+      <textarea name="claims" placeholder="tenant=acme" rows={2} spellcheck={false} defaultValue={text} />
     </label>
   );
 };

@@ -205,7 +205,8 @@ function parsePbkdf2([count, ...rest]: readonly string[]): PasswordHash | undefi
 function parseImported([name, how, saltText = '', keyText = '', ...more]: readonly string[]): PasswordHash | undefined {
   const digest = IMPORTED_DIGESTS.find((known) => known === name);
   const salting = how === 'prefix' || how === 'suffix' ? how : countOf(how);
-  const [salt, key] = [bytesOf(saltText), bytesOf(keyText)];
+  const salt = bytesOf(saltText);
+  const key = bytesOf(keyText);
   if (digest === undefined || more.length > 0 || salt.length > SALT_BYTES_MAX) return undefined;
   const isLegal =
     typeof salting === 'string'

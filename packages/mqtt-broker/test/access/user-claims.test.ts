@@ -11,6 +11,7 @@ import type { Claims } from '../../src/access/user-claims.js';
 import { AccessStore } from '../../src/index.js';
 import { DeletionStore } from '../../src/storage/losses/deletion-store.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
+import { ScramClient } from '../support/scram-client.js';
 
 const SECRET = Buffer.from('a secret of at least thirty-two bytes');
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-claims-'));
@@ -64,6 +65,18 @@ it('a user keeps its claims through a new password and a new role', async () => 
   const login = await addUser(test, 'pump');
   await new AccessStore(test.meta).setRole('pump', 'operate');
   expect(await publish(await test.connect(login), 'a/x', 'b/x')).toEqual(['a/x']);
+});
+
+it('a login with SCRAM has the claims too', async () => {
+  await using test = await start();
+  const { username, password } = await addUser(test, 'pump', { tenant: 'a' });
+  const [client, side] = [test.open(), new ScramClient(username, password)];
+  const scram = (authenticationData: Buffer) => ({ authenticationMethod: 'SCRAM-SHA-256', authenticationData });
+  client.sendConnect({ properties: scram(side.first()) });
+  const { reasonCode, properties } = await client.receive('auth');
+  client.auth({ reasonCode, properties: scram(side.final(properties?.authenticationData)) });
+  await client.receive('connack');
+  expect(await publish(client, 'a/x', 'b/x')).toEqual(['a/x']);
 });
 
 it.each(['+', '#', 'a/b', '$SYS', 'a/#'])('the claim %s allows nothing, and lifts no denial', async (tenant) => {
@@ -157,7 +170,7 @@ it('an offline session loses what its new claims deny, as the preview has counte
   await setClaims(test, { tenant: 'b' });
   expect(await received(test, await test.connect(login))).toEqual(['news']);
   await test.advance(2000);
-  expect(await new DeletionStore(test.meta).list()).toMatchObject([{ cause: 'revoked', messages: 2 }]);
+  expect(await new DeletionStore(test.meta).list()).toMatchObject([{ cause: 'a permission was revoked', messages: 2 }]);
 });
 
 it('a reader has the claims of its user, until they change', async () => {
