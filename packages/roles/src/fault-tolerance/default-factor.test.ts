@@ -92,6 +92,11 @@ it('leaves the policy unset if all shards have the factor', async () => {
 it.each([
   ['the setting on one node', () => register(2, { isFactorSet: true }), undefined],
   ['a factor of 1 by command', () => put(JOURNAL_KEYS.policy, { replicationFactor: 1 }), 1],
+  [
+    'a factor that 0.14.0 has lowered to 1',
+    () => put(JOURNAL_KEYS.policy, { replicationFactor: 1, factorSource: 'nodes' }),
+    1,
+  ],
   ['a factor of 2 by command', () => put(JOURNAL_KEYS.policy, { replicationFactor: 2 }), 2],
   ['a command that confirmed the factor', () => put(JOURNAL_KEYS.policy, { factorSource: 'operator' }), undefined],
 ])('respects %s', async (_, choose, expected) => {

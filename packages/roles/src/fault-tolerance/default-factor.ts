@@ -86,10 +86,11 @@ function factorFor(rows: readonly NodeRow[]): number {
   return expected.every(leavesItOpen) ? Math.max(1, Math.min(journals, DEFAULT_FACTOR_MAX)) : 1;
 }
 
+/** A stored factor of 1 is always a choice, because only higher ones are derived. */
 const mayRise = ({ replicationFactor, factorSource }: ReplicationPolicy, factor: number): boolean =>
   replicationFactor === undefined
     ? factorSource !== 'operator'
-    : factorSource === 'nodes' && replicationFactor < factor;
+    : factorSource === 'nodes' && replicationFactor > 1 && replicationFactor < factor;
 
 function decide(state: ClusterState, factor: number, options: DefaultFactorOptions): Decision {
   const { shards, segments, nodes, policy } = state;
