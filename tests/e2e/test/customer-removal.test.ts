@@ -36,11 +36,11 @@ it("ten minutes after a customer's removal, no node has a payload of its stream"
   };
   const typed = (start: string) => {
     const line = commandsIn(repositoryRoot, PAGE).find((one) => one.startsWith(`robust-server ${start}`)) ?? '';
-    return run(line.replaceAll("'", '').replace('cluster.toml', file).split(' ').slice(1));
+    return run(line.replaceAll("'", '').split(' ').slice(1));
   };
   const apply = async (streams: string) => {
     await writeFile(file, streams + OTHER_STREAM);
-    await typed('config apply cluster.toml --yes');
+    await run(['config', 'apply', file, '--yes']);
     await eventually(async () => expect(await run(['status', '--no-json'])).not.toMatch(/change is pending/));
   };
   const stream = blocksIn(repositoryRoot, PAGE).find(({ text }) => text.startsWith('[streams.acme]'))?.text ?? '';

@@ -27,7 +27,6 @@ const TYPED_ELSEWHERE = {
   'docs/teams.md: robust-server clients delete': ['customer-removal'],
   'docs/teams.md: robust-server retained delete': ['customer-removal'],
   'docs/teams.md: robust-server queues d': ['customer-removal'],
-  'docs/teams.md: robust-server config apply cluster.toml --yes': ['customer-removal'],
   'docs/backup.md: ': ['backup', 'backup-s3', 'libraries'],
   'docs/reference/backup.md: ': ['etcd-postgres'],
   'docs/backends.md: psql': ['etcd-postgres'],
