@@ -10,7 +10,7 @@ import { deleteRuleSet, setRuleSet } from '../src/operations/access-rules.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
-it('"why" uses the login on any node, and a rule with a claim that no login supplies has a warning', async () => {
+it('"why" uses the login on any node, and a rule with a mistyped claim is refused', async () => {
   const body = JSON.stringify({ result: 'allow', acl: ['deny all a/x', 'allow all a/#'] });
   const service = createServer((_, response) => response.setHeader('connection', 'close').end(body));
   await once(service.listen(0, '127.0.0.1').unref(), 'listening');
@@ -31,9 +31,8 @@ it('"why" uses the login on any node, and a rule with a claim that no login supp
   expect((await why('c', 'a/x')).recommendations).toEqual([{ message: expect.stringContaining('token issuer') }]);
   expect((await why('absent', 'a/x')).checks[1]).toMatchObject({ name: 'Login', result: 'pending' });
 
-  const set = async (rule: string) => (await api.call(setRuleSet, { name: '10', rules: [rule] })).body.warnings ?? [];
-  expect(await set('deny all ${claim.other}')).toContainEqual(expect.stringContaining('supplies the claim "other"'));
-  expect(await set('deny all ${claim.site}')).toEqual([]);
+  const set = async (rule: string) => (await api.call(setRuleSet, { name: '10', rules: [rule] })).status;
+  expect([await set('deny all ${claim.site}'), await set('deny all ${claim.other}')]).toEqual([200, 400]);
 });
 
 it('a change among many rule sets has its warnings without reading the other sets', async () => {

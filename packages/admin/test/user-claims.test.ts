@@ -2,13 +2,14 @@
 
 // The claims and imported hashes of users, through the commands of a whole server.
 
+import { createHash, pbkdf2Sync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { assert } from '@robustmq/stdx/assert';
 import { eventually } from '@robustmq/stdx/internal/waits';
-import { ConfiguredServer } from './configured-server.js';
+import { ConfiguredServer, startServices } from './configured-server.js';
 
 const SALT = '00ff17a2c4d95b6e00ff17a2c4d95b6e';
 const PASSWORD = 'pässword';
@@ -102,6 +103,7 @@ it.each([
   [emqxFile('x'), '--hash bcrypt', 'bcrypt hashes are not supported'],
   [`${emqxFile('x')}y,$2b$10$${'a'.repeat(53)},,false`, SUFFIX, 'users.csv:3: the hash is bcrypt'],
   [emqxFile('x'), `${SUFFIX} --user-id-type clientid`, 'logins by client id'],
+  [emqxFile('x').replace(SALT, '1.23457E+14'), SUFFIX, 'users.csv:2: a spreadsheet has rounded the salt'],
   [emqxFile('x'), '--output never.csv', "this is EMQX's import format"],
   ['username,tenant\nx,a\ny,\n', '--without-passwords --claim-column tenant', 'users.csv:3: the claim tenant is empty'],
 ])('stores nothing in case %#', async (text, flags, why) => {
@@ -118,6 +120,68 @@ it('reports superusers, and a column gives imported users their claims without c
   await expectReadable('root', ['b/#']);
   expect(await userOf('gateway')).toMatchObject({ hasPassword: false, claims: { tenant: 'a' } });
 });
+
+it.each(['1', 't'])('reports the superuser that a database marks with %s', async (mark) => {
+  expect((await provision(emqxFile(`db-${mark}`).replace('false', mark), SUFFIX)).text).toMatch(/superusers.*: db-/);
+});
+
+it.each([
+  [SUFFIX, createHash('sha256').update(SALT).digest('hex')],
+  ['--hash pbkdf2 --mac-fun sha256 --iterations 1', pbkdf2Sync('', SALT, 1, 32, 'sha256').toString('hex')],
+])('the hash of an empty password admits no client with %s', async (flags, hash) => {
+  await provision(`${emqxFile('blank', hash)}`, `${flags} --existing replace`);
+  const marker = `after-${hash.slice(0, 8)}`;
+  await provision(emqxFile(marker), `${SUFFIX} --claim tenant=a`);
+  await expectReadable(marker, ['a/#']); // the broker has seen both users
+  expect((await server.open().connect({ username: 'blank' })).reasonCode).toBe(0x86);
+});
+
+it('counts what the session of a deleted user loses when its name gets other claims', async () => {
+  await provision(emqxFile('moved'), `${SUFFIX} --claim tenant=a`);
+  await expectReadable('moved', ['a/#']);
+  const client = server.open();
+  const session = { clientId: 'moved', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  await client.connect({ ...session, username: 'moved', password: PASSWORD });
+  await client.subscribe(['a/#'], { qos: 1 });
+  await server.run('users delete moved --yes');
+  await client.closed;
+  await server.run('publish a/x 1 --qos 1');
+  expect((await server.run('users set-claims moved tenant=b --dry-run')).text).toContain('1 queued message');
+  expect((await provision(emqxFile('moved'), `${SUFFIX} --claim tenant=b --dry-run`)).text).toContain(
+    'delete 1 queued',
+  );
+});
+
+it('refuses a mistyped claim, but not one that has lost its last user', async () => {
+  const services = await startServices();
+  const file = (ofRule: string, ofQuota = 'tenant', listed = ['tenant']) => ({
+    ...services.jwt,
+    'mqtt.auth.jwt.claims': listed,
+    'mqtt.acl.rules': [`allow all \${claim.${ofRule}}/#`],
+    'quotas.customers': { per: `claim.${ofQuota}`, max_connections: 2 },
+  });
+  try {
+    await using own = await ConfiguredServer.start(file('tenant'));
+    const reload = async (...settings: Parameters<typeof file>) => {
+      own.write(file(...settings));
+      return (await own.run('reload --yes')).text;
+    };
+    const refusal = 'which no login supplies';
+    expect(await reload('site')).toContain(refusal);
+    expect(await reload('tenant', 'tenat')).toContain(refusal);
+    expect(await reload('tenant', 'tenant', [])).toContain(refusal);
+    expect((await own.apply(file('site'))).text).toContain(refusal);
+    await own.run('users set-claims gateway site=1 --yes');
+    await eventually(async () => expect(await reload('site')).toContain('applied: mqtt.acl.rules'));
+    expect(await reload('stie')).toContain(refusal);
+    await own.run('users delete gateway --yes');
+    own.write(file('site'));
+    await own.restart();
+    expect(await reload('site')).not.toContain(refusal);
+  } finally {
+    services.close();
+  }
+}, 120_000);
 
 it('refuses claims and hashes while a broker of the previous release may return', async () => {
   const record = {

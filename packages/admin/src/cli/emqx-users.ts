@@ -5,6 +5,7 @@ import { type HashAlgorithm, importHash } from '@robustmq/mqtt-broker/access';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { ROUNDED_NUMBER } from './csv.js';
 import type { UserList } from './user-list.js';
 
 export interface HashFlags {
@@ -21,6 +22,9 @@ export interface EmqxUser {
   readonly salt: string;
   readonly isSuperuser: boolean;
 }
+
+/** As EMQX, PostgreSQL and MySQL write it. */
+const TRUE = /^(true|t|1)$/i;
 
 const refused = (why: string): RuntimeError => new RuntimeError('USAGE', `${why}; ${NOTHING_CHANGED}`);
 
@@ -56,13 +60,15 @@ export function emqxUsersOf(list: UserList, file: string, algorithm: HashAlgorit
   );
   const users = new Map<string, EmqxUser>();
   for (const [name, line] of list.lines) {
-    const isSuperuser = superusers?.get(name)?.toLowerCase() === 'true';
+    const isSuperuser = TRUE.test(superusers?.get(name) ?? '');
     const user = { hash: hashes.get(name) ?? '', salt: salts?.get(name) ?? '', isSuperuser };
     try {
       if (namespaces?.get(name))
         throw new TypeError(
           'namespaces are not supported: rename that column, and make it a claim with --claim-column',
         );
+      if (ROUNDED_NUMBER.test(user.salt))
+        throw new TypeError('a spreadsheet has rounded the salt: use the file as it was exported');
       importHash(algorithm, user);
     } catch (error) {
       throw refused(`${file}:${line}: ${errorMessage(error)}`);

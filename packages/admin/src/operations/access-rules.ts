@@ -15,7 +15,7 @@ import { defaultDecision, defaultDecisionWarning, type StoredRules } from './acl
 import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation, mqttSettingsOf } from './operation.js';
-import { asInvalidField, conflict, notFound } from './operation-error.js';
+import { asInvalidField, conflict, invalidField, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
@@ -166,9 +166,11 @@ async function checkRules(set: NamedRules, { meta }: Context<'cluster'>): Promis
   await store.checkRules(set.name, set.rules).catch(asInvalidField('rules'));
 }
 
+/** Errors: INVALID_REQUEST for a mistyped claim. */
 async function claimWarnings(set: NamedRules, { cluster }: Context<'cluster'>): Promise<string[]> {
   if (!set.rules.some((rule) => rule.includes('${claim.'))) return [];
   const { answers } = await cluster.query('rule warnings', set);
+  for (const { refusal } of answers) if (refusal !== undefined) throw invalidField('rules', refusal);
   return [...new Set(answers.flatMap(({ unknownClaims }) => unknownClaims))].map(unsuppliedClaimWarning);
 }
 

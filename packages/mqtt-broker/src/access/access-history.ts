@@ -1,12 +1,13 @@
-// Remembers that users or stored access rules have existed, so that deleting the last one opens nothing.
+// Remembers that users or stored access rules have existed, so that deleting the last one opens nothing, and that users
+// have had claims, so that deleting the last one does not prevent a start.
 //
-//   mqtt/<tenant>/has-had/users, has-had/rules   →   true
+//   mqtt/<tenant>/has-had/users, has-had/rules, has-had/claims   →   true
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { pause } from '@robustmq/stdx/pause';
 import { PrefixWatcher, type PrefixWatcherDeps } from '../storage/metadata/prefix-watcher.js';
 
-const KINDS = ['users', 'rules'] as const;
+const KINDS = ['users', 'rules', 'claims'] as const;
 export type HistoryKind = (typeof KINDS)[number];
 
 type HistoryDeps = Omit<PrefixWatcherDeps, 'onChange'> & { readonly tenant: string };

@@ -36,7 +36,7 @@ import type { UserSource } from './password-authenticator.js';
 import { RevocationTracker } from './revocation-tracker.js';
 import { isThenable } from './safe-callbacks.js';
 import { StoredUserAuthenticator } from './stored-user-authenticator.js';
-import { unsuppliedClaimWarning } from './user-claims.js';
+import { mistypedClaimError, unsuppliedClaimWarning } from './user-claims.js';
 import { isReadOnly } from './user-record.js';
 
 export interface AccessDeps {
@@ -122,9 +122,10 @@ export class Access implements Authorizer {
     const access = new Access(deps);
     const { acl, revocations } = access;
     try {
-      access.#history = await AccessHistory.open(deps, (kind) =>
-        kind === 'users' ? revocations.recheck() : acl.keepDenying(),
-      );
+      access.#history = await AccessHistory.open(deps, (kind) => {
+        if (kind === 'users') revocations.recheck();
+        if (kind === 'rules') acl.keepDenying();
+      });
       access.#watchers.push(access.#history);
       access.#activate(await openLogins(options, access.#deps));
       const onStoredRules = (changes: RuleChanges): void => {
@@ -261,6 +262,31 @@ export class Access implements Authorizer {
     return [...new Set(used)].filter((name) => !this.suppliesClaim(name)).map(unsuppliedClaimWarning);
   }
 
+  /**
+   * Returns the first claim in `used` that is probably mistyped under these options. A rule with it would delete queued
+   * messages, and a quota would put all clients into one account. A claim may only precede all others, or outlast its users.
+   */
+  mistypedClaim(used: readonly string[], usedBefore: readonly string[], options = this.#logins.options) {
+    const listed = claimNames(options);
+    const stored = this.#storedUsers;
+    const mustBeListed = listed.length > 0 && !this.#history.has('claims');
+    const hasOthers = listed.length + claimNames(this.#logins.options).length > 0 || stored?.hasClaims === true;
+    const wasUnsupplied = (name: string): boolean =>
+      !this.suppliesClaim(name) && [...this.#configuredClaims, ...usedBefore].includes(name);
+    return used
+      .filter((name) => !listed.includes(name) && !stored?.hasClaim(name))
+      .find((name) => mustBeListed || (hasOthers && !wasUnsupplied(name)));
+  }
+
+  /** Errors: INVALID_OPTION for a mistyped claim in the configured rules, or in the quotas. */
+  checkClaims(options: AuthOptions, ofQuotas: Readonly<Record<'before' | 'after', readonly string[]>>): void {
+    const { rules = [], shareRules = [] } = options.acl ?? {};
+    const withClaims = [...rules, ...shareRules].filter((line) => line.includes('${claim.'));
+    const used = [...withClaims.map(parseConfiguredRule).flatMap(claimsIn), ...ofQuotas.after];
+    const name = this.mistypedClaim(used, ofQuotas.before, options);
+    if (name !== undefined) throw mistypedClaimError(name);
+  }
+
   /** The settings that judge a due message. A reload in progress counts, because its disconnections make wills due. */
   get forDueMessages(): Pick<ProposedAccess, 'acl' | 'stamps'> {
     return this.#upcoming ?? { acl: this.acl, stamps: this.#stamps };
@@ -377,7 +403,10 @@ export class Access implements Authorizer {
   async #openStoredUsers(): Promise<StoredUserAuthenticator> {
     if (this.#storedUsers !== undefined) return this.#storedUsers;
     this.#storedUsers = await StoredUserAuthenticator.open(this.#deps, () => this.#history.add('users'));
+    const rememberClaims = () => this.#storedUsers?.hasClaims && this.#history.add('claims');
+    rememberClaims();
     this.#storedUsers.onClaims = (changed, added) => {
+      rememberClaims();
       // Only the name of a certificate can be connected before its user exists.
       const { standard, byListener } = this.#logins ?? {};
       const hasCertificates = [standard, ...(byListener?.values() ?? [])].some((one) =>

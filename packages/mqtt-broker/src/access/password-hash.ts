@@ -158,7 +158,9 @@ export function fitsQuickHash(password: Buffer, hash: PasswordHash): boolean {
   const { kind, salt, key } = hash;
   if (kind === 'sha512') return timingSafeEqual(sha512(password, salt), key);
   if (kind === 'imported')
-    return typeof hash.salting === 'string' && timingSafeEqual(saltedDigest(password, hash), key);
+    return (
+      password.length > 0 && typeof hash.salting === 'string' && timingSafeEqual(saltedDigest(password, hash), key)
+    );
   const isQuick = kind === 'pbkdf2' && hash.iterations <= QUICK_ITERATIONS_MAX && key.length <= SHA512_BYTES;
   return isQuick && timingSafeEqual(pbkdf2Sync(password, salt, hash.iterations, key.length, 'sha512'), key);
 }
@@ -174,11 +176,11 @@ function saltedDigest(password: Buffer, { digest, salting, salt }: ImportedHash)
 export const isCheap = ({ kind }: PasswordHash): boolean =>
   kind === 'sha512' || kind === 'pbkdf2' || kind === 'imported';
 
-/** Must be called from a PasswordHashQueue job. */
+/** Must be called from a PasswordHashQueue job. A stored user has no empty password, even if its imported hash is of one. */
 export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<boolean> {
   const key = await derive(password, hash);
   assert(key.length === hash.key.length, 'the derived key must be as long as the stored key');
-  return timingSafeEqual(key, hash.key);
+  return timingSafeEqual(key, hash.key) && (hash.kind !== 'imported' || password.length > 0);
 }
 
 function parseScrypt([N, r, p, ...rest]: readonly string[]): PasswordHash | undefined {

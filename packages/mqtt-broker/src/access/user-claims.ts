@@ -39,6 +39,12 @@ export function loginWith(given: Claims | undefined): string | undefined {
   return claims && JSON.stringify({ source: 'user', claims });
 }
 
+export const mistypedClaimError = (name: string): MqttError =>
+  new MqttError(
+    'INVALID_OPTION',
+    `a rule or a quota uses the claim "${name}", which no login supplies: correct its name, list it in mqtt.auth.jwt.claims or mqtt.auth.http.claims, or first give it to a user`,
+  );
+
 /** @internal Not an error, because the rules and quotas may precede the first user, and outlast the last. */
 export const unsuppliedClaimWarning = (name: string): string =>
   `no login supplies the claim "${name}" yet: give it to a user, or list it in mqtt.auth.jwt.claims or mqtt.auth.http.claims`;

@@ -8,7 +8,7 @@ import { defeatedDenials, storedRuleWarnings } from '../access/acl-rule-warnings
 import type { AuthOptions } from '../access/auth-options.js';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
-import { type Claims, loginWith } from '../access/user-claims.js';
+import { type Claims, loginWith, mistypedClaimError } from '../access/user-claims.js';
 import { checkClient } from '../api/in-process/broker-arguments.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from '../connection/authorization-dry-run.js';
 import type { PermissionChanges, PermissionComparison } from '../operations/admin/acl-change-preview.js';
@@ -153,13 +153,15 @@ export class AccessQueries {
   async previewRuleWarnings(
     name: string,
     rules: readonly string[],
-  ): Promise<{ warnings: string[]; defeated: string[]; unknownClaims: string[] }> {
+  ): Promise<{ warnings: string[]; defeated: string[]; unknownClaims: string[]; refusal: string | undefined }> {
     const table = this.#access.rulesWith(name, rules).acl.rules;
     const used = table.rulesOf(name).flatMap(claimsIn);
     const unknownClaims = used.filter((claim) => !this.#access.suppliesClaim(claim));
+    const mistyped = this.#access.mistypedClaim(used, this.#access.acl.rules.rulesOf(name).flatMap(claimsIn));
+    const refusal = mistyped && mistypedClaimError(mistyped).message;
     const { clock } = this.#connections.deps;
     const defeated = await defeatedDenials(table, name, clock);
-    return { warnings: await storedRuleWarnings(table, name, clock), defeated, unknownClaims };
+    return { warnings: await storedRuleWarnings(table, name, clock), defeated, unknownClaims, refusal };
   }
 
   /** Returns why the access rules do not let a user read a topic, if that is so. */

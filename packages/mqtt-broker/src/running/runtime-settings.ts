@@ -9,7 +9,7 @@ import type { LimitOptions } from '../api/options/options.js';
 import { connectionLimits, type ResolvedBrokerOptions, resolveAuth, resolveLimits } from '../api/options/options.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { QuotaOptions } from '../limits/quota-options.js';
-import { type Quota, resolveQuotas } from '../limits/quota-options.js';
+import { claimOfPer, type Quota, resolveQuotas } from '../limits/quota-options.js';
 import type { AccountQuery, QuotaTable } from '../limits/quota-table.js';
 import type { ShareGroupManager } from '../operations/admin/share-group-admin.js';
 import { check, checkOption, checkStrings } from '../protocol/errors.js';
@@ -102,6 +102,12 @@ export class RuntimeSettings {
     if (quotas !== undefined) await this.#applyQuotas(quotas);
     await applyQueues?.();
     for (const listener of this.#listeners.all) await listener.renew?.();
+  }
+
+  /** Errors: INVALID_OPTION if these settings have a mistyped claim. */
+  checkClaims(auth: AuthOptions, quotas: QuotaReconfiguration['quotas']): void {
+    const after = resolveQuotas(quotas).flatMap(({ per }) => claimOfPer(per) ?? []);
+    this.#access.checkClaims(auth, { before: this.#quotas.claims, after });
   }
 
   /** Rereads the password, key and TLS files, and changes no setting. */
