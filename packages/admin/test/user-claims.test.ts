@@ -150,6 +150,10 @@ it('counts what the session of a deleted user loses when its name gets other cla
   expect((await provision(emqxFile('moved'), `${SUFFIX} --claim tenant=b --dry-run`)).text).toContain(
     'delete 1 queued',
   );
+  await server.run('users set-claims moved tenant=a --yes'); // as for a certificate
+  await eventually(async () =>
+    expect((await server.run('users delete moved --dry-run')).text).toContain('1 queued message'),
+  );
 });
 
 it('refuses a mistyped claim, but not one that has lost its last user', async () => {
@@ -171,6 +175,10 @@ it('refuses a mistyped claim, but not one that has lost its last user', async ()
     expect(await reload('tenant', 'tenat')).toContain(refusal);
     expect(await reload('tenant', 'tenant', [])).toContain(refusal);
     expect((await own.apply(file('site'))).text).toContain(refusal);
+    own.write(file('tenant', 'tenant', []));
+    await expect(own.restart()).rejects.toThrow(refusal);
+    own.write(file('tenant'));
+    await own.restart();
     await own.run('users set-claims gateway site=1 --yes');
     await eventually(async () => expect(await reload('site')).toContain('applied: mqtt.acl.rules'));
     expect(await reload('stie')).toContain(refusal);

@@ -1,13 +1,13 @@
-// Remembers that users or stored access rules have existed, so that deleting the last one opens nothing, and that users
-// have had claims, so that deleting the last one does not prevent a start.
+// Remembers that users or stored access rules have existed, so that deleting the last one opens nothing, and whether
+// stored users or the `claims` settings have supplied claims, so that a start can recognize a mistyped one.
 //
-//   mqtt/<tenant>/has-had/users, has-had/rules, has-had/claims   →   true
+//   mqtt/<tenant>/has-had/users, has-had/rules, has-had/claims, has-had/listed-claims   →   true
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { pause } from '@robustmq/stdx/pause';
 import { PrefixWatcher, type PrefixWatcherDeps } from '../storage/metadata/prefix-watcher.js';
 
-const KINDS = ['users', 'rules', 'claims'] as const;
+const KINDS = ['users', 'rules', 'claims', 'listed-claims'] as const;
 export type HistoryKind = (typeof KINDS)[number];
 
 type HistoryDeps = Omit<PrefixWatcherDeps, 'onChange'> & { readonly tenant: string };

@@ -269,7 +269,7 @@ export class Access implements Authorizer {
   mistypedClaim(used: readonly string[], usedBefore: readonly string[], options = this.#logins.options) {
     const listed = claimNames(options);
     const stored = this.#storedUsers;
-    const mustBeListed = listed.length > 0 && !this.#history.has('claims');
+    const mustBeListed = (listed.length > 0 || this.#history.has('listed-claims')) && !this.#history.has('claims');
     const hasOthers = listed.length + claimNames(this.#logins.options).length > 0 || stored?.hasClaims === true;
     const wasUnsupplied = (name: string): boolean =>
       !this.suppliesClaim(name) && [...this.#configuredClaims, ...usedBefore].includes(name);
@@ -378,6 +378,7 @@ export class Access implements Authorizer {
     const concernsClients = options.jwt !== undefined || keepsAnonymous(logins);
     for (const sources of lists) for (const source of sources) this.#follow(source, sources, concernsClients);
     if (hasConfiguredUsers(logins)) this.#history.add('users');
+    if (claimNames(options).length > 0) this.#history.add('listed-claims');
     if (httpAuthorizer && !this.#hasAuthorizerMetrics)
       registerHttpAuthorizerMetrics(this.#deps.metrics, this.#deps.outcomes);
     this.#hasAuthorizerMetrics ||= httpAuthorizer !== undefined;
