@@ -202,9 +202,18 @@ tests:
               description: "The log names the client and the setting (docs/reference/limits.md)."
   - interval: 1m
     input_series:
-      - { series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="stored_per_day"}', values: 0x5 1x25 }
-      - { series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="messages_per_second"}', values: 0+60x30 }
-      - { series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="bytes_per_second"}', values: 0x5 9x25 }
+      - {
+          series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="stored_per_day"}',
+          values: 0x5 1x25,
+        }
+      - {
+          series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="messages_per_second"}',
+          values: 0+60x30,
+        }
+      - {
+          series: 'mqtt_quota_exceeded_total{job="robustmq",instance="a",quota="customers",limit="bytes_per_second"}',
+          values: 0x5 9x25,
+        }
     alert_rule_test:
       - { alertname: RobustMQQuotaRefuses, eval_time: 5m }
       - alertname: RobustMQQuotaRefuses

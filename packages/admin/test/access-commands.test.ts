@@ -85,7 +85,10 @@ describe('users', () => {
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"SCRAM-SHA-256\$15000:/);
     await type(['users', 'add', 'bob', '--without-scram'], 'secret\n');
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"none",/);
-    expect(await type(['users', 'list'])).toEqual(['USER  ROLE  SCRAM-SHA-256  CLAIMS', 'bob   -     disabled       -']);
+    expect(await type(['users', 'list'])).toEqual([
+      'USER  ROLE  SCRAM-SHA-256  CLAIMS',
+      'bob   -     disabled       -',
+    ]);
     await type(['users', 'delete', 'bob']);
   });
 
