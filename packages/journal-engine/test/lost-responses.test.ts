@@ -51,10 +51,11 @@ it.each(['keep', 'compact'] as const)('a shard with cleanup %s retains acknowled
   for (let seed = 0; seed < SEEDS; seed++) {
     const prng = createPrng(`lost answers ${seed}`);
     const world = new SimulatedJournal(SMALL);
-    const { disk, clock } = world;
+    const { clock } = world;
     const newest = new Map<string, string>();
     for (let life = 0; life < 3; life++) {
       const meta = new Forgetful(world.meta.connect(), prng);
+      const disk = world.diskUntilKill();
       const journal = await startJournal(world.options, { disk, clock, meta: meta.client, prng });
       const shard = await journal.storage.createShard('s', { cleanup });
       const found = await readAll(journal, shard);
@@ -72,7 +73,7 @@ it.each(['keep', 'compact'] as const)('a shard with cleanup %s retains acknowled
       }
       await journal.checkpoint();
       meta.mode = 'gone';
-      disk.kill();
+      world.kill();
     }
   }
 });

@@ -19,13 +19,15 @@ export class SimulatedJournal {
   hasObjects = false;
   #connection: MemoryConnection | undefined;
   #running: RunningJournal | undefined;
+  #kills = 0;
 
   constructor(options: Partial<JournalOptions> = {}) {
     this.options = { directory: '/data', diskReserveBytes: 0, walFileBytes: 64 * 1024, ...options };
   }
 
   async start(options: Partial<JournalOptions> = {}): Promise<RunningJournal> {
-    const { disk, clock, meta } = this;
+    const { clock, meta } = this;
+    const disk = this.diskUntilKill();
     this.#connection = this.hasObjects ? this.objects.connect(clock) : undefined;
     const stored = this.#connection ? { objects: this.#connection } : {};
     const deps = { disk, clock, meta: meta.connect(), ...stored };
@@ -33,10 +35,27 @@ export class SimulatedJournal {
     return this.#running;
   }
 
-  /** Restarts without closing anything, as after a kill. */
-  async killAndStart(): Promise<RunningJournal> {
+  /** Returns the disk as one process sees it. A killed journal still has timers, but must not reach the files by name. */
+  diskUntilKill(): SimDisk {
+    const kills = this.#kills;
+    return new Proxy(this.disk, {
+      get: (disk, name) => {
+        const member = Reflect.get(disk, name);
+        if (typeof member !== 'function') return member;
+        return this.#kills === kills ? member.bind(disk) : () => new Promise(() => {});
+      },
+    });
+  }
+
+  kill(): void {
+    this.#kills++;
     this.#connection?.cut();
     this.disk.kill();
+  }
+
+  /** Restarts without closing anything, as after a kill. */
+  async killAndStart(): Promise<RunningJournal> {
+    this.kill();
     return await this.start();
   }
 
