@@ -149,8 +149,8 @@ it('the tokens of a user are listed whenever the user loses access', async () =>
   expect((await api.call(revokeToken, { id: 'laptop' })).body.warnings).toEqual([expect.stringContaining('child')]);
 });
 
-describe('a POST that replaces', () => {
-  it('an active ban says so', async () => {
+describe('a POST', () => {
+  it('that replaces an active ban says so', async () => {
     const ban = (durationSeconds?: number) => api.call(createBan, { kind: 'client', value: 'c', durationSeconds });
     expect(await ban()).toMatchObject({ status: 201, body: { replaced: false } });
     expect(await ban(1)).toMatchObject({
@@ -161,15 +161,14 @@ describe('a POST that replaces', () => {
     expect(await ban()).toMatchObject({ status: 201 });
   });
 
-  it('a user that was added at the same time says so', async () => {
+  it('does not replace a user that was added at the same time', async () => {
     const add = (password: string) => api.call(userOperations.createUser, { username: 'bob', password, role: 'none' });
     const transact = api.meta.transact.bind(api.meta);
     jest.spyOn(api.meta, 'transact').mockImplementationOnce(async (transaction) => {
       expect(await add('first')).toMatchObject({ status: 201 });
       return transact(transaction);
     });
-    expect(await add('second')).toMatchObject({ status: 200, body: { replaced: true } });
-    expect(await add('third')).toMatchObject({ status: 409 });
+    expect(await add('second')).toMatchObject({ status: 409 });
     const entries = await new AuditLog(api.meta, api.broker.clock).newest(10);
     expect(entries.map(({ what }) => what)).toContain('added the user bob, who has no role');
   });
