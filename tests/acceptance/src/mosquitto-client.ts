@@ -86,6 +86,7 @@ export class MosquittoClient implements ClientProgram {
     child.stderr.on('data', (chunk) => {
       said += chunk;
     });
+    child.stdin.on('error', () => {}); // a refused client may exit before it reads, which its exit code reports
     child.stdin.end(isClearing ? '' : `${payloads.join('\n')}\n`);
     const [code] = await inTime(once(child, 'close'), () => `the end of mosquitto_pub for ${topic}`);
     // With -l, mosquitto_pub reconnects automatically.
