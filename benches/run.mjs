@@ -31,6 +31,7 @@ const SECTIONS = {
   'scale-out': 30,
   journal: 4,
   meta: 4,
+  operations: 45,
   bridges: 4,
   kafka: 3,
   cores: 20,

@@ -11,7 +11,7 @@ export interface BenchContext {
   readonly earlier?: string;
   /** How often `sessions` repeats a measurement within a round. */
   readonly passes: number;
-  /** The selected workloads of `mqtt`, `cluster`, `payloads`, `large-clients` or `connected-fleet`; undefined selects all. */
+  /** The selected workloads of a section that has several; undefined selects all. */
   readonly scenarios?: readonly string[];
   /** An empty directory that is removed after the section. */
   readonly scratch: string;
