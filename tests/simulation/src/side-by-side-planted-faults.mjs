@@ -337,8 +337,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'neither of two concurrent CONNECTs with one client id succeeds',
     violations: [/^two connect as \S+ at the same time, and both are refused/],
     seconds: 1,
-    file: `${CLUSTER}/session-takeover.ts`,
-    changes: [['own > ticket || (own === ticket && epoch > from.epoch)', 'epoch > 0']],
+    file: `${CLUSTER}/takeover-decisions.ts`,
+    changes: [['pending > asker.ticket || (pending === asker.ticket && broker > asker.broker)', 'broker > 0']],
   },
   {
     name: 'cursor-without-generation',

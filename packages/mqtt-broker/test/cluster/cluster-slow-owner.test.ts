@@ -1,7 +1,7 @@
 // A client connects to another broker while the owner of its session is slow or unreachable.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { REPLY_MS_MAX } from '../../src/cluster/session-takeover.js';
+import { REPLY_MS_MAX } from '../../src/cluster/takeover-decisions.js';
 import { ReasonCode } from '../../src/protocol/reason-codes.js';
 import { type Cluster, type Life, threeBrokers } from '../support/cluster-fixture.js';
 import { durable, will } from '../support/engine-fixture.js';

@@ -9,7 +9,7 @@ import type { SavedInflight } from '../../sessions/delivery/saved-inflight.js';
 import { withImportedQueue } from '../../sessions/state/imported-queue.js';
 import { Session } from '../../sessions/state/session.js';
 import type { RecoveredSession } from '../../sessions/state/session-log-recovery.js';
-import { SessionRecordWriter } from '../../sessions/state/session-record-writer.js';
+import { SessionRecordWriter, type StoredRecord } from '../../sessions/state/session-record-writer.js';
 import type { StoredSession } from '../../sessions/state/session-store.js';
 import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
 import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-context.js';
@@ -33,8 +33,7 @@ interface Origin {
   readonly stored: PersistedSession | undefined;
 }
 
-/** The revision is unknown if the previous owner did not know it either. */
-export type PersistedSession = Omit<StoredSession, 'revision'> & { readonly revision: number | 'unknown' };
+export type PersistedSession = Omit<StoredSession, 'revision'> & Pick<StoredRecord, 'revision'>;
 
 export class SessionFactory {
   readonly #deps: SessionFactoryDeps;

@@ -1,17 +1,5 @@
-// The state machine of a session. `Session.phase` changes only here, through the transitions in TRANSITIONS. This class
-// also owns what goes with a phase: the timers, the ownership of the session, and the record writes.
-//
-//   new          Created by the factory, and not in the registry yet.
-//   connecting   A CONNECT has the session and waits until its ownership is confirmed, which must precede CONNACK.
-//   connected    The session has a connection. `Session.link` is set in this phase only.
-//   offline      This broker owns the session. The will delay and the expiry interval are timed in this phase.
-//   migrating    The session is being handed over to a peer.
-//   unconfirmed  This broker has the session in memory, but a peer may own it. The owner is whichever broker can write
-//                the record.
-//   ending       The session has expired, but its will is not stored or its record is not deleted yet. The expiry timer
-//                then retries the deletion. This broker does not resume the session. A peer may still find the record
-//                and adopt the session, with all queued messages.
-//   ended        The session is deleted, or released to a peer.
+// The state machine of a session. `Session.phase` changes only here, as session-transitions.ts decides. This class also
+// owns what goes with a phase: the timers, the ownership of the session, and the record writes.
 //
 // After startup, every transition runs under the client lock, so that a client id has one live connection.
 // [MQTT-3.1.4-3] A method expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and
@@ -33,7 +21,8 @@ import { retry } from '@robustmq/stdx/retry';
 import { SERVE_GRACE_MS } from '../../cluster/broker-membership.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { MigrationKnowledge } from '../../cluster/filter-announcer.js';
-import type { ConnectTicket, HandoverOutcome } from '../../cluster/session-takeover.js';
+import type { HandoverOutcome } from '../../cluster/session-takeover.js';
+import type { ConnectTicket } from '../../cluster/takeover-decisions.js';
 import { SESSION_NEVER_EXPIRES } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
 import type { PresenceReporter } from '../../publishing/presence/presence-reporter.js';
@@ -43,10 +32,11 @@ import { DeferredOfflineWrites, writeDelayFor } from '../../sessions/state/defer
 import { ExpiryTimers, setOfflineExpiries, warnIfClockIsBehind } from '../../sessions/state/expiry-timers.js';
 import { isOutcomeUnknown } from '../../sessions/state/meta-write-batcher.js';
 import type { Qos2SessionLog } from '../../sessions/state/qos2-session-log.js';
+import { isClustered } from '../../sessions/state/record-ownership.js';
 import type { LinkToClient, Session, SessionPhase } from '../../sessions/state/session.js';
 import { remainingMs, type SessionExpiryDeps } from '../../sessions/state/session-expiry.js';
 import { holderFor, type SessionRecord, STANDALONE_EPOCH } from '../../sessions/state/session-record.js';
-import { isClustered, isFenced, isTransient, type SessionToWrite } from '../../sessions/state/session-record-writer.js';
+import { isTransient, type SessionToWrite } from '../../sessions/state/session-record-writer.js';
 import type { StaleRecordCleanup } from '../../sessions/state/stale-record-cleanup.js';
 import type { DiscardCause } from '../../storage/losses/discard.js';
 import type { AttachRequest, DetachReason } from '../contract/engine-contract.js';
@@ -56,34 +46,15 @@ import { resumeOrDiscard } from './resume-or-discard.js';
 import type { SessionRegistry } from './session-registry.js';
 import type { SessionRewinder } from './session-rewinder.js';
 import type { SessionRouting } from './session-routing.js';
+import {
+  type Acknowledged,
+  afterDisconnect,
+  afterFailedChange,
+  TRANSITIONS,
+  type Transition,
+} from './session-transitions.js';
 import { ShutdownWills } from './shutdown-wills.js';
 import { isOutOfSpace, UnstoredWills } from './unstored-wills.js';
-
-/** All legal changes of phase. Each also stops the session's timers. */
-const TRANSITIONS = {
-  /** The session was loaded at startup. */
-  restore: { from: ['new'], to: 'offline' },
-  /** The session comes from a peer, or from a stopped broker. */
-  receive: { from: ['new'], to: 'unconfirmed' },
-  /** A CONNECT creates or resumes the session. */
-  connect: { from: ['new', 'offline', 'unconfirmed'], to: 'connecting' },
-  /** The CONNECT succeeds. */
-  admit: { from: ['connecting'], to: 'connected' },
-  /** The connection closes or is taken over. */
-  disconnect: { from: ['connected'], to: 'offline' },
-  /** The client has connected to a peer. */
-  handOver: { from: ['offline', 'unconfirmed'], to: 'migrating' },
-  /** The record names this broker: after a claim, a failed CONNECT or a failed handover. */
-  own: { from: ['unconfirmed', 'connecting', 'migrating'], to: 'offline' },
-  /** A CONNECT or a handover has failed, and the record may name a peer. */
-  doubt: { from: ['connecting', 'migrating'], to: 'unconfirmed' },
-  /** The expiry interval has passed, or is 0. Repeated until the session can be deleted. */
-  expire: { from: ['offline', 'ending'], to: 'ending' },
-  /** The session has expired, a new one replaces it, or its first CONNECT has failed. Its stored state is deleted. */
-  delete: { from: ['ending', 'offline', 'unconfirmed', 'connecting'], to: 'ended' },
-  /** A peer owns the session. Its stored state remains. */
-  release: { from: ['migrating', 'offline', 'unconfirmed', 'ending'], to: 'ended' },
-} satisfies Record<string, { readonly from: readonly SessionPhase[]; readonly to: SessionPhase }>;
 
 /** Sessions taken offline concurrently at startup. After a crash, each connected client needs a metadata write. */
 const STARTUP_CONCURRENCY = 256;
@@ -191,7 +162,7 @@ export class SessionLifecycle {
     }).finally(() => this.#waits.delete(abort));
   }
 
-  #move(session: Session, transition: keyof typeof TRANSITIONS): void {
+  #move(session: Session, transition: Transition): void {
     const { from, to }: { from: readonly SessionPhase[]; to: SessionPhase } = TRANSITIONS[transition];
     assert(from.includes(session.phase), 'a transition must start in one of its source phases', session.phase);
     this.#stopTimers(session);
@@ -464,20 +435,19 @@ export class SessionLifecycle {
     const { session } = link;
     const { lostAtMs } = link.port;
     if (lostAtMs !== undefined) this.#wills.onPostponed(session, this.#deps.clock.now() - lostAtMs);
-    // A new session ends if its client never received CONNACK. Otherwise the next CONNACK would have Session Present
-    // set, and the client would assume that its previous session still exists. [MQTT-3.2.2-4] resume-or-discard.ts
-    // handles the same case after a crash.
-    const isUntold = !link.isStarted && session.epoch === session.born;
-    if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
-    // After Session Present, a client would also assume that its unanswered SUBSCRIBE has taken effect.
-    const mustResubscribe = link.port.hasUndecidedSubscribe === true && session.isUnused;
+    const next = afterDisconnect({
+      acknowledged: acknowledgedOn(link),
+      version: link.port.version,
+      reason,
+      awaitsFirstSuback: link.port.hasUndecidedSubscribe === true && session.isUnused,
+    });
+    if (next.will === 'discard') this.#wills.discard(session);
     this.#dropLink(link, reason);
-    if (reason.kind === 'disconnect') {
-      session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
-      if (reason.sessionExpirySeconds !== undefined) session.requestedExpirySeconds = undefined;
-      if (!reason.keepsWill) this.#wills.discard(session); // [MQTT-3.14.4-3]
+    if (reason.kind === 'disconnect' && reason.sessionExpirySeconds !== undefined) {
+      session.expirySeconds = reason.sessionExpirySeconds;
+      session.requestedExpirySeconds = undefined;
     }
-    if (isOver(session) || isUntold || mustResubscribe) {
+    if (next.session === 'end' || isOver(session)) {
       await this.#expire(session, link);
       return;
     }
@@ -589,7 +559,7 @@ export class SessionLifecycle {
     try {
       await session.writer.save();
     } catch (error) {
-      if (isFenced(error)) this.release(session);
+      if (afterFailedChange('take-back', error) === 'release') this.release(session);
       else {
         const fields = { clientId: session.clientId, error: errorMessage(error) };
         this.#deps.logger.warn(fields, 'the owner of a session that a peer requested is not known yet');
@@ -623,7 +593,7 @@ export class SessionLifecycle {
     try {
       await session.writer.save();
     } catch (error) {
-      if (!isTransient(error)) this.release(session);
+      if (afterFailedChange('claim', error) === 'release') this.release(session);
       else if (!this.isClosed) return 'unknown';
       // At shutdown the record may name this broker, so the messages are kept until a peer adopts the session.
       return 'not owned';
@@ -731,8 +701,7 @@ export class SessionLifecycle {
       const fields = { clientId: session.clientId, error: errorMessage(error) };
       this.#refusals.log(fields, 'the end of a session could not be recorded; retrying');
       if (isTransient(error)) this.#uncertainEnds.set(session, 'sessionExpired');
-      // If fenced, a peer owns the session and fenced() releases it.
-      if (isTransient(error) || isFenced(error)) return 'metadata';
+      if (afterFailedChange('expire', error) === 'keep') return 'metadata';
     }
     return 'nothing';
   }
@@ -745,8 +714,9 @@ export class SessionLifecycle {
     await this.#wills.publish(session, () => this.#onWillDone(session));
     if (session.durable !== undefined && session.hasRecord)
       await this.#removeRecord(session, cause).catch((error: unknown) => {
-        if (isFenced(error)) this.release(session); // its cursors belong to a peer
-        if (!isTransient(error)) return; // a peer owns the record, or it is unreadable
+        const next = afterFailedChange('discard', error);
+        if (next === 'release') this.release(session); // its cursors belong to a peer
+        if (next !== 'keep') return;
         this.#uncertainEnds.set(session, cause);
         void this.#writeRecord(session); // its will, and perhaps its connection, is gone
         throw error;
@@ -854,6 +824,11 @@ export class SessionLifecycle {
     cluster.tickets.highest = Math.max(cluster.tickets.highest + 1, Math.floor(clock.wallTime()));
     return cluster.tickets.highest;
   }
+}
+
+function acknowledgedOn({ isStarted, session }: LinkToClient): Acknowledged {
+  if (isStarted) return 'connection';
+  return session.epoch === session.born ? 'nothing' : 'earlier-connection';
 }
 
 function canExpire({ phase }: Session): boolean {

@@ -4,7 +4,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { clientKind } from '../../access/client-kinds.js';
-import type { SessionTicket } from '../../cluster/session-takeover.js';
+import type { SessionTicket } from '../../cluster/takeover-decisions.js';
 import type { DeferredCalls } from '../../limits/deferred-calls.js';
 import type { QuotaTable } from '../../limits/quota-table.js';
 import type { PersistentSessionDelivery } from '../../sessions/delivery/persistent-session-delivery.js';

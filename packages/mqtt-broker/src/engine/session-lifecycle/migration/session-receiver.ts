@@ -11,8 +11,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LowWatermarks } from '../../../cluster/low-watermarks.js';
-import { REPLY_MS_MAX } from '../../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../../cluster/session-transfer-format.js';
+import { REPLY_MS_MAX } from '../../../cluster/takeover-decisions.js';
 import {
   markedSubscriptions,
   type UndeliveredRetainedTracker,
@@ -108,7 +108,7 @@ export class SessionReceiver {
       clientId,
       record,
       subscriptions,
-      revision: moved.revision ?? 'unknown',
+      revision: moved.revision,
       hasInlineSubscriptions: false,
     } as const;
     const recovered = recoveredFrom(moved.handshakes);
