@@ -1,5 +1,6 @@
 // Diagnoses for an operator why a node has no leader.
 
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import type { NodeId } from './core/types.js';
 
 export interface Leaderless {
@@ -17,19 +18,14 @@ export function noLeaderReason({ self, voters, connected, lastLeader }: Leaderle
   const majority = Math.floor(voters.length / 2) + 1;
   const connectedVoters = voters.filter((node) => connected.includes(node));
   if (reachable < majority) {
-    const whom = connectedVoters.length === 0 ? 'no other metadata node' : `only ${nodes(connectedVoters)}`;
+    const whom = connectedVoters.length === 0 ? 'no other metadata node' : `only ${nodeList(connectedVoters)}`;
     const wanted =
       voters.length === 1
-        ? `${nodes(voters)} has the only vote`
-        : `${majority} of ${nodes(voters)} must be running and reach each other`;
-    return `this node reaches ${whom}, and ${wanted}. Start ${nodes(unreachable)}, or check the network between them`;
+        ? `${nodeList(voters)} has the only vote`
+        : `${majority} of ${nodeList(voters)} must be running and reach each other`;
+    return `this node reaches ${whom}, and ${wanted}. Start ${nodeList(unreachable)}, or check the network between them`;
   }
   if (lastLeader !== undefined && unreachable.includes(lastLeader))
-    return `this node reaches ${nodes(connectedVoters)}, but not node ${lastLeader}, the last metadata leader. If node ${lastLeader} is running, check the network between nodes ${self} and ${lastLeader}`;
+    return `this node reaches ${nodeList(connectedVoters)}, but not node ${lastLeader}, the last metadata leader. If node ${lastLeader} is running, check the network between nodes ${self} and ${lastLeader}`;
   return 'there is currently no metadata leader; an election takes a few seconds';
-}
-
-function nodes(ids: readonly NodeId[]): string {
-  if (ids.length === 1) return `node ${ids[0]}`;
-  return `nodes ${ids.slice(0, -1).join(', ')} and ${ids.at(-1)}`;
 }

@@ -1,13 +1,13 @@
 // Writes the authentication settings and the users. `mqtt.auth` gets what the listeners share, and each listener
 // overrides the rest.
 
+import { plural } from '@robustmq/stdx/internal/wording';
 import { translateAclFile } from './acl-file.js';
 import type { Conversion } from './conversion.js';
 import { convertRules, type ListenerAccess, type RuleSet } from './convert-rules.js';
 import { translateDynamicSecurity } from './dynamic-security.js';
 import { parseDynamicSecurity } from './dynamic-security-file.js';
 import { type Candidate, PLUGIN_ADVICE, type Selection } from './listener-policy.js';
-import { counted } from './report.js';
 import type { Value } from './settings.js';
 import { readText } from './source-files.js';
 import { passwordLines, readPasswordFile, type User } from './users.js';
@@ -88,7 +88,7 @@ function convertLogins(all: readonly ListenerAccess[], conversion: Conversion): 
   const shared = passwords.find((lines) => lines !== undefined && lines.length > 0);
   if (shared !== undefined) {
     settings.set('mqtt.auth.password_file', settings.addFile('passwords', Buffer.from(shared.join(''))));
-    report.add('imported', counted(shared.length, 'user'));
+    report.add('imported', plural(shared.length, 'user'));
   }
   return all.map(({ listener }, index) => {
     const { proof, usesIdentity } = listener;
@@ -113,7 +113,7 @@ function convertLogins(all: readonly ListenerAccess[], conversion: Conversion): 
 
 function ownPasswordFile({ port, line }: Candidate, lines: readonly string[], { settings, report }: Conversion): Value {
   const file = settings.addFile(`passwords-${port}`, Buffer.from(lines.join('')));
-  const users = counted(lines.length, 'user');
+  const users = plural(lines.length, 'user');
   report.add('differs', `listener ${port} has the ${users} of ${file.name}; "users add" does not apply to it`, line);
   return file;
 }

@@ -2,11 +2,12 @@
 // user. So each user, and the anonymous clients, get the rule set of the listeners where they can connect. If those
 // differ, the first one with rules applies, and a listener with other rules stays closed.
 
+import { plural } from '@robustmq/stdx/internal/wording';
 import { dollarTopicsFirst, type Permission, ruleLines, USERNAME } from './access-rules.js';
 import type { Conversion } from './conversion.js';
 import type { DynamicAccess } from './dynamic-security.js';
 import type { Candidate } from './listener-policy.js';
-import { counted, type Report } from './report.js';
+import type { Report } from './report.js';
 import type { User } from './users.js';
 
 export interface RuleSet {
@@ -54,7 +55,7 @@ export function convertRules(all: readonly ListenerAccess[], conversion: Convers
   const lines = ruleLines([...own, ...dollarTopicsFirst(permissions)], report);
   settings.set('mqtt.acl.default', 'deny');
   settings.set('mqtt.acl.rules', lines);
-  report.add('imported', counted(lines.length, 'access rule'));
+  report.add('imported', plural(lines.length, 'access rule'));
   // An imported session has no owner, and Mosquitto accepts subscriptions that its user may not read. The default
   // would refuse that user, and also one whose client id dynamic security assigns to another.
   settings.set('mqtt.auth.session_takeover', 'any');

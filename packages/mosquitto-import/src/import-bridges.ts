@@ -1,6 +1,7 @@
 // `bridges import`: reads a mosquitto.conf, with the files that it includes, and converts its bridges to settings.
 
 import { RuntimeError } from '@robustmq/node-runtime';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { importMosquitto } from './bridges/convert-mosquitto-bridges.js';
 import { Report } from './report.js';
 import { SourceFiles } from './source-files.js';
@@ -13,6 +14,6 @@ export async function importBridges(path: string): Promise<{ settings: string; n
   if (problem !== undefined) throw new RuntimeError('USAGE', `${path} cannot be imported: ${problem}`);
   const { toml, bridges, remarks } = importMosquitto([{ text: main?.text ?? '' }, ...included]);
   if (bridges === 0) return { settings: '', note: `${path} defines no bridges: no line starts with "connection"` };
-  const review = `${remarks} ${remarks === 1 ? 'line needs' : 'lines need'} review: see the comments`;
+  const review = `${plural(remarks, 'line needs', 'lines need')} review: see the comments`;
   return { settings: toml.trimEnd(), note: remarks > 0 ? review : undefined };
 }

@@ -7,13 +7,14 @@ import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError
 import { checkBridges, checkDataDirectoryEmpty, isInUse, type Terminal } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { Conversion, Host, MosquittoVersion } from './conversion.js';
 import { type Converted, convert } from './convert.js';
 import { identifyBridges } from './convert-bridges.js';
 import { Destination, identityIn } from './destination.js';
 import { type MosquittoDb, openMosquittoDb } from './mosquitto-db.js';
-import { counted, labelled, printable, Report } from './report.js';
+import { labelled, printable, Report } from './report.js';
 import { Settings } from './settings.js';
 import { SourceFiles } from './source-files.js';
 
@@ -188,7 +189,7 @@ function openDatabase(
   if (withheld.length > 0)
     conversion.report.requireAcceptance(
       'check_retain_source',
-      `Mosquitto withholds ${counted(withheld.length, 'retained message')} (such as ${withheld.slice(0, 3).join(', ')}) whose publisher lacks permission, and RobustMQ delivers them. Delete them in Mosquitto with mosquitto_pub -r -n`,
+      `Mosquitto withholds ${plural(withheld.length, 'retained message')} (such as ${withheld.slice(0, 3).join(', ')}) whose publisher lacks permission, and RobustMQ delivers them. Delete them in Mosquitto with mosquitto_pub -r -n`,
       undefined,
     );
   return database;

@@ -66,9 +66,6 @@ export class Report {
 export const labelled = (label: string, lines: readonly string[]): string[] =>
   lines.map((line, index) => (index === 0 ? label : '').padEnd(LABEL_WIDTH) + line);
 
-export const counted = (count: number, noun: string): string =>
-  `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
-
 /** Control and format characters, and all white space but that of ASCII. */
 const INVISIBLE = /(?![ \t\r])[\p{Cc}\p{Cf}\p{Z}]/u;
 

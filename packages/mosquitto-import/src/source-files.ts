@@ -6,10 +6,11 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { decodeText } from '@robustmq/stdx/text-file';
 import type { MosquittoFile, MosquittoLine } from './bridges/convert-mosquitto-bridges.js';
 import { mosquittoLines } from './bridges/convert-mosquitto-bridges.js';
-import { counted, type Report } from './report.js';
+import type { Report } from './report.js';
 
 const FILE_BYTES_MAX = 256 * MiB;
 /** The paths at which Mosquitto's configuration directory is usually mounted inside a container. */
@@ -52,7 +53,7 @@ export class SourceFiles {
   #included(line: MosquittoLine): string[] {
     const listed = this.use(line, (directory) => {
       const names = confFilesIn(directory);
-      this.#report.add('imported', `${counted(names.length, 'file')} from ${directory}`);
+      this.#report.add('imported', `${plural(names.length, 'file')} from ${directory}`);
       return names;
     });
     return listed ?? [];

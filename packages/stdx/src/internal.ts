@@ -69,3 +69,4 @@ export * from './url-secrets.js';
 export * from './watched-files.js';
 export * from './watermark.js';
 export * from './without-undefined.js';
+export * from './wording.js';

@@ -126,7 +126,7 @@ it('one command changes all brokers, and stores no secret', async () => {
 
   expect(await run('config', 'apply', 'missing.toml')).toEqual(result(78, /path given with `config apply`/));
   expect(await apply('mqtt.acl.rules = ["alow all #"]')).toEqual(
-    result(78, /Nothing was changed.\s+Nodes 1, \d+: .*alow/),
+    result(78, /Nothing was changed.\s+Nodes 1 and \d+: .*alow/),
   );
   const first = `# all teams\n${rules('red', 'blue')}${bridge}`;
   expect(await apply(first)).toEqual(

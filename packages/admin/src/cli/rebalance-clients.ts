@@ -7,6 +7,7 @@
 import { EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { pause } from '@robustmq/stdx/pause';
 import { aboveAverage, type BrokerClients, clientsOf } from '../operations/client-balance.js';
 
@@ -38,8 +39,7 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<ExitCode>
   let isBalanced = false;
   for (let round = 0; round < brokers.length && !isBalanced; round++) {
     await send(above);
-    for (const [node, count] of above)
-      print(`node ${node} moves ${count} client${count === 1 ? '' : 's'} to its peers`);
+    for (const [node, count] of above) print(`node ${node} moves ${plural(count, 'client')} to its peers`);
     const sent = above;
     brokers = await awaitReconnects(deps, { clients: clientsOf(brokers), sent: countOf(sent) });
     above = aboveAverage(brokers);

@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { formatInteger } from '@robustmq/stdx/internal/wording';
 import { writePrivateFileDurably } from '@robustmq/wal';
 import { getSnapshot } from '../operations/members.js';
 import type { CommandContext } from './command-context.js';
@@ -39,5 +40,5 @@ export async function saveSnapshot(to: string, { client, confirm, result, stop }
     failed,
   );
   const { size: sizeBytes } = await stat(path);
-  return result({ file: path, sizeBytes }, `saved ${path} (${sizeBytes.toLocaleString('en-US')} bytes)`);
+  return result({ file: path, sizeBytes }, `saved ${path} (${formatInteger(sizeBytes)} bytes)`);
 }

@@ -60,7 +60,7 @@ it('shows failing writes once for all nodes with the same cause, with a remedy',
   expect(alarmsOf([there(1, BROKER), there(2, BROKER)], reports)).toMatchObject([
     {
       severity: 'critical',
-      message: 'Nodes 1, 2: writes have stalled for 6 s',
+      message: 'Nodes 1 and 2: writes have stalled for 6 s',
       recommendations: [{ message: 'Start the standby.' }],
     },
   ]);
@@ -93,9 +93,9 @@ it('reports a failed or overdue backup, but not the absence of backups', () => {
 });
 
 it('reports the restarts that a revision awaits once, not for each broker', () => {
-  const text = 'restart nodes 1, 2 for mqtt.auth.order';
+  const text = 'restart nodes 1 and 2 for mqtt.auth.order';
   const reports = [1, 2].map((node) => ({ node, remarks: [text], settingsRemark: text }));
   expect(alarmsOf([], reports)).toMatchObject([
-    { message: 'Check the settings of nodes 1, 2', details: 'Restart nodes 1, 2 for mqtt.auth.order.' },
+    { message: 'Check the settings of nodes 1 and 2', details: 'Restart nodes 1 and 2 for mqtt.auth.order.' },
   ]);
 });

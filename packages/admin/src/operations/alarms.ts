@@ -11,6 +11,7 @@ import {
   REPLICATION_ADVICE,
   withHosts,
 } from '@robustmq/roles';
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import { toTimestamp } from '../api-schemas/common-fields.js';
 import type { Alarm, BackupStatus, NodeSummary } from '../api-schemas/index.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
@@ -204,7 +205,7 @@ function settingsWarnings(reports: readonly NodeReport[]): Alarm[] {
   return Array.from(nodesOf, ([text, nodes]) => ({
     id: `node-${nodes[0]}-settings`,
     severity: 'warning',
-    message: `Check the settings of ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`,
+    message: `Check the settings of ${nodeList(nodes)}`,
     details: sentence(text),
     recommendations: [],
   }));
@@ -232,7 +233,7 @@ function degradedNodes(nodes: readonly NodeSummary[], reports: readonly NodeRepo
   }
   return Array.from(byCause, ([cause, { text, affected }]) => {
     const { message, recommendations } = splitAdvice(text);
-    const who = `${affected.length === 1 ? 'Node' : 'Nodes'} ${affected.join(', ')}`;
+    const who = nodeList(affected, 'Node');
     return { id: `degraded-${cause}`, severity: 'critical', message: `${who}: ${message}`, recommendations };
   });
 }

@@ -2,6 +2,7 @@
 
 import type { Config } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { describeQueued, previewDeletion } from './message-deletion.js';
 
@@ -33,7 +34,7 @@ export async function closingBridgeQueues(
 }
 
 export function describeClosingQueue({ name, queued, keptBy }: ClosingBridgeQueue): string {
-  const others = keptBy.length === 1 ? `node ${keptBy[0]} has` : `nodes ${keptBy.join(', ')} have`;
+  const others = `${nodeList(keptBy)} ${keptBy.length === 1 ? 'has' : 'have'}`;
   const closes = `The queue of the bridge ${name} would close${keptBy.length > 0 ? ` once ${others} dropped it too` : ''}`;
   if (queued?.messages === 0) return `${closes}; it is empty.`;
   const backlog = queued ? describeQueued(queued.messages, queued.isExact) : 'its queued messages';

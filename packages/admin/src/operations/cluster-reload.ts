@@ -1,5 +1,6 @@
 // The reload of all nodes. Each one reads its own files, and succeeds or fails by itself.
 
+import { plural } from '@robustmq/stdx/internal/wording';
 import type { z } from 'zod';
 import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/index.js';
 import { attributedTo } from './node-sentence.js';
@@ -36,7 +37,7 @@ export const reloadCluster = defineOperation({
     );
     const items = [...reloaded, ...failures].sort((one, other) => one.nodeId - other.nodeId);
     return {
-      message: `Reloaded ${reloaded.length} of ${items.length} ${items.length === 1 ? 'node' : 'nodes'}.`,
+      message: `Reloaded ${reloaded.length} of ${plural(items.length, 'node')}.`,
       items,
     };
   },

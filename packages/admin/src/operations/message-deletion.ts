@@ -1,5 +1,6 @@
 // Counts the undelivered messages that a change would delete, in every kind of queue and on all nodes.
 
+import { formatList } from '@robustmq/stdx/internal/wording';
 import type { Preview } from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
@@ -120,7 +121,7 @@ export function withDeletion<Fields extends PreviewFields>(
     queuedMessages > 0 && describeQueued(queuedMessages, deletion.isExact),
     delayedMessages > 0 && plural(delayedMessages, 'delayed message'),
   ].filter((part) => part !== false);
-  const sentences = lost.length === 0 ? '' : ` ${WOULD_DELETE} ${new Intl.ListFormat('en-GB').format(lost)}. ${reason}`;
+  const sentences = lost.length === 0 ? '' : ` ${WOULD_DELETE} ${formatList(lost)}. ${reason}`;
   return withCounts({ ...preview, message: preview.message + sentences }, deletion);
 }
 

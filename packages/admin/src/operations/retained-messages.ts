@@ -95,7 +95,7 @@ export const deleteRetainedMessages = defineOperation({
     };
   },
   audit: ({ topicFilter: filter }, { deletedCount }) =>
-    `removed ${deletedCount} retained ${deletedCount === 1 ? 'message' : 'messages'} of ${filter}`,
+    `removed ${plural(deletedCount, 'retained message')} of ${filter}`,
 });
 
 /** Errors: NOT_FOUND. */

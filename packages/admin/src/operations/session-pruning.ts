@@ -1,5 +1,6 @@
 // Deletes offline sessions in bulk. Each broker deletes its own, for a bounded time per request.
 
+import { formatInteger } from '@robustmq/stdx/internal/wording';
 import * as z from 'zod';
 import { timeInput, toTimestamp, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import { DeletedSessions } from '../api-schemas/index.js';
@@ -82,7 +83,7 @@ export const deleteSessions = defineOperation({
 });
 
 export const describeDeleted = (deleted: number, remaining: number): string =>
-  `Deleted ${plural(deleted, 'session')}${remaining > 0 ? `; ${remaining.toLocaleString('en-US')} left` : ''}.`;
+  `Deleted ${plural(deleted, 'session')}${remaining > 0 ? `; ${formatInteger(remaining)} left` : ''}.`;
 
 /** Turns `asOf` into a longer offline time, which does not depend on the clocks of the brokers. */
 function relativeTo(nowMs: number, { asOf, ...selector }: Selector): Omit<Selector, 'asOf'> {

@@ -3,6 +3,7 @@
 import { clusterChanges, type SharedFile, secretAdvice } from '@robustmq/node-runtime';
 import { assessChanges, type Risk } from '@robustmq/node-runtime/internal';
 import { describeByNode } from '@robustmq/roles';
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import type { z } from 'zod';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { withoutLosses } from './message-deletion.js';
@@ -148,7 +149,7 @@ async function askBrokers(file: File, isRemedy: boolean, { cluster, caller }: Co
   const nodesByRefusal = new Map<string, number[]>();
   for (const { node, problem } of answers)
     if (problem) nodesByRefusal.set(problem.detail, [...(nodesByRefusal.get(problem.detail) ?? []), node]);
-  const refusals = Array.from(nodesByRefusal, ([why, nodes]) => `${nodesText(nodes, 'Node')}: ${why}`);
+  const refusals = Array.from(nodesByRefusal, ([why, nodes]) => `${nodeList(nodes, 'Node')}: ${why}`);
   if (refusals.length > 0) throw new OperationError('INVALID_CONFIG', `Nothing was changed.\n${refusals.join('\n')}`);
   if (!isRemedy && silent.length > 0)
     throw unavailable(
@@ -158,9 +159,6 @@ async function askBrokers(file: File, isRemedy: boolean, { cluster, caller }: Co
   const verdicts = answers.map(({ node, output }): Verdict => ({ node, ...CandidateVerdict.parse(output) }));
   return { verdicts, silent };
 }
-
-export const nodesText = (nodes: readonly number[], word = 'node'): string =>
-  `${word}${nodes.length === 1 ? '' : 's'} ${nodes.join(', ')}`;
 
 const MARKS = { added: '+', removed: '-', changed: '~' } as const;
 
@@ -174,7 +172,7 @@ function describeChanges(verdicts: readonly Comparison[]): string[] {
       nodesByLine.set(line, [...(nodesByLine.get(line) ?? []), node]);
     }
   return Array.from(nodesByLine, ([line, nodes]) =>
-    nodes.length === verdicts.length ? line : `${line}  (on ${nodesText(nodes)})`,
+    nodes.length === verdicts.length ? line : `${line}  (on ${nodeList(nodes)})`,
   );
 }
 

@@ -2,13 +2,11 @@
 
 import { CLIENT_DISCONNECTED } from '@robustmq/mqtt-broker/internal';
 import { commandOf } from '@robustmq/roles';
+import { formatInteger as int, plural } from '@robustmq/stdx/internal/wording';
 import type { ClientState, PublishResult, Recommendation } from '../api-schemas/index.js';
 import type { BrokerEvent, DeliveryOutcome, PermissionChange } from './peer-query-schemas.js';
 
-export const int = (count: number): string => Math.round(count).toLocaleString('en');
-
-export const plural = (count: number, one: string, many = `${one}s`): string =>
-  `${int(count)} ${count === 1 ? one : many}`;
+export { int, plural };
 
 type Outcome = PublishResult['subscribers'][number]['outcome'];
 

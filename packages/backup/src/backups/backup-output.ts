@@ -2,6 +2,7 @@
 
 import type { Terminal } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
+import { plural } from '@robustmq/stdx/internal/wording';
 import type { BackupResult } from './backup-run.js';
 import type { BackupStore } from './backup-store.js';
 import type { Manifest } from './manifest.js';
@@ -11,10 +12,6 @@ export type BackupTerminal = Pick<Terminal, 'print' | 'remark' | 'result' | 'sto
 
 const PROGRESS_EVERY_MS = 5_000;
 
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
-}
-
 export function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
   const value = bytes / 1000 ** power;
@@ -23,11 +20,11 @@ export function formatBytes(bytes: number): string {
 
 export function formatContent({ sessions, messages, retained, users, rules }: BackupResult['counts']): string {
   return [
-    counted(sessions, 'session'),
-    counted(messages, 'message'),
-    counted(retained, 'retained message'),
-    counted(users, 'user'),
-    counted(rules, 'access rule'),
+    plural(sessions, 'session'),
+    plural(messages, 'message'),
+    plural(retained, 'retained message'),
+    plural(users, 'user'),
+    plural(rules, 'access rule'),
   ].join(', ');
 }
 
@@ -38,7 +35,7 @@ export function formatResult(result: BackupResult, tookMs: number): string[] {
     formatContent(counts),
     `${formatBytes(sizeBytes)}, of which ${formatBytes(newBytes)} are new`,
     ...notIncluded,
-    ...(deleted.length > 0 ? [`deleted ${counted(deleted.length, 'old backup')}: ${deleted.join(', ')}`] : []),
+    ...(deleted.length > 0 ? [`deleted ${plural(deleted.length, 'old backup')}: ${deleted.join(', ')}`] : []),
     ...warnings,
     `done: ${manifest}, in ${Math.ceil(tookMs / 1000)} s`,
   ];

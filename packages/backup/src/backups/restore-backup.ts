@@ -19,8 +19,8 @@ import {
   writeRulesRecord,
 } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
+import { plural } from '@robustmq/stdx/internal/wording';
 import type { StoredRecord } from '@robustmq/storage-adapter';
-import { counted } from './backup-output.js';
 import { type BackupStore, readFile } from './backup-store.js';
 import { type BackupShard, type Manifest, successOf } from './manifest.js';
 import { readShard } from './record-file.js';
@@ -118,7 +118,7 @@ export async function restoreBackup(
  */
 function ageWarningsOf({ bridges, mqtt }: Config, counter: MessageCounter): string[] {
   const retainedTooOld = counter.retainedOlderThan(mqtt.limits.retained_max_age_seconds * 1000);
-  const retained = `older than mqtt.limits.retained_max_age and deleted at startup, unless you raise it first: ${counted(retainedTooOld, 'retained message')}`;
+  const retained = `older than mqtt.limits.retained_max_age and deleted at startup, unless you raise it first: ${plural(retainedTooOld, 'retained message')}`;
   return [
     ...(retainedTooOld > 0 ? [retained] : []),
     ...Object.entries(bridges).flatMap(([name, { max_age: maxAge }]) =>

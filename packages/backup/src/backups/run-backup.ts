@@ -13,9 +13,10 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { openTarget } from './backup-location.js';
 import { type BackupLock, withBackupLock } from './backup-lock.js';
-import { counted, omissionsOf } from './backup-output.js';
+import { omissionsOf } from './backup-output.js';
 import { type BackupResult, type BackupRun, writeBackupRun } from './backup-run.js';
 import type { BackupStore } from './backup-store.js';
 import { expiringBackups } from './catalog.js';
@@ -139,7 +140,7 @@ async function copy(
   using linked = new LinkedAbortController(lock.lost, stop);
   const { signal } = linked;
   const onDelete = (names: readonly string[]) =>
-    audit(`deleted ${counted(names.length, 'old backup')} in ${store.location}: ${names.join(', ')}`);
+    audit(`deleted ${plural(names.length, 'old backup')} in ${store.location}: ${names.join(', ')}`);
   const { confirm } = lock;
   const createDeps = { store, storage, metadata, clock, signal, confirm, onProgress, onDelete };
   const created = await createBackup(options, createDeps).catch((error: unknown) => {

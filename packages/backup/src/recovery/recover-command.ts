@@ -48,6 +48,7 @@ import {
   writeRequest,
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
 import type { OfflineTerminal } from '../backups/offline-terminal.js';
@@ -324,7 +325,7 @@ function describe(
           `the metadata continues with node ${self} as its only voter, instead of ${voters.join(', ')}; its log ends at index ${last.index}, term ${last.term}`,
         ]
       : []),
-    `${shards} ${shards === 1 ? 'shard continues' : 'shards continue'} on the remaining disks`,
+    `${plural(shards, 'shard continues', 'shards continue')} on the remaining disks`,
   ];
   const shown = ranges.slice(0, RANGES_SHOWN);
   for (const { shard, from, to, end } of shown)

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { fillDataDirectory } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
 import { isBackupSource } from '../backups/backup-location.js';
-import { counted } from '../backups/backup-output.js';
 import type { OfflineTerminal } from '../backups/offline-terminal.js';
 import { restoreCommand } from '../backups/read-commands.js';
 import { nextSteps, type RestoredNode, restoreNode } from '../backups/restore-node.js';
@@ -96,10 +96,10 @@ export function describeRestore({ state, journal: restored }: RestoredNode, from
   const messages =
     from.length === 0
       ? ['MESSAGES ARE NOT RESTORED: no --journal was given. Sessions, subscriptions, users and rules are restored']
-      : [`messages: ${counted(records, 'record')} of ${counted(shards, 'shard')}, from ${from.join(', ')}`, ...gaps];
-  const younger = `skipped: ${counted(unknownShards, 'shard')} created after the snapshot, which is the only source of shard names`;
+      : [`messages: ${plural(records, 'record')} of ${plural(shards, 'shard')}, from ${from.join(', ')}`, ...gaps];
+  const younger = `skipped: ${plural(unknownShards, 'shard')} created after the snapshot, which is the only source of shard names`;
   return [
-    `metadata: ${counted(keys, 'key')}, as of revision ${revision}`,
+    `metadata: ${plural(keys, 'key')}, as of revision ${revision}`,
     ...messages,
     ...(unknownShards > 0 ? [younger] : []),
   ];

@@ -4,6 +4,7 @@
 import { type KafkaRecord, recordBytesMax } from '@robustmq/kafka-wire';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { plural } from '@robustmq/stdx/internal/wording';
 import type { Reason } from '../contract/reason.js';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
@@ -51,8 +52,8 @@ export class KafkaSink implements Sink {
         Array.from(missing, ([topic, code]) => describeTopicError(topic, code)).join(', '),
       );
     const found = this.#configured.map((topic) => {
-      const count = this.#topics.leadersOf(topic)?.length;
-      return `${topic} has ${count} ${count === 1 ? 'partition' : 'partitions'}`;
+      const count = this.#topics.leadersOf(topic)?.length ?? 0;
+      return `${topic} has ${plural(count, 'partition')}`;
     });
     return ['connected to Kafka', ...new Set(found)];
   }

@@ -106,7 +106,7 @@ it.each<[Shape, RegExp]>([
   [{ down: '3' }, /no node failure.*Start node 3/],
   [{ full: '3' }, /no node failure, limited by message replicas.*disks of node 3/],
   [{ metaFull: '3' }, /no node failure, limited by metadata voters.*disks of node 3/],
-  [{ lowOnMemory: '23' }, /no node failure, limited by brokers.*Memory .* nodes 2, 3/],
+  [{ lowOnMemory: '23' }, /no node failure, limited by brokers.*Memory .* nodes 2 and 3/],
   [{ cuts: ['32'] }, /no node failure.*node 3 cannot reach node 2/],
   [{ cuts: ['23', '32'], leader: 1 }, /no node failure.*nodes 2 and 3 cannot reach each other/],
   [{ cuts: ['13', '23'] }, /no node failure/],

@@ -1,5 +1,6 @@
 // Corrects the topology in the metadata with what the nodes report, and advises on their problems. Pure.
 
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import { CREDENTIAL_ADVICE, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import { canTakeClients, lacksWritableDisk, type NodeState } from '../node-state/node-state.js';
 import type { Observation } from '../node-state/peer-monitor.js';
@@ -42,9 +43,6 @@ export function withObservation(
     mismatched,
   };
 }
-
-export const nodeList = (nodes: readonly number[]): string =>
-  `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
 
 /** Returns a remedy for each kind of problem that needs an operator. */
 export function repairAdvice({

@@ -3,6 +3,7 @@
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import type { Logger } from '@robustmq/stdx/logger';
 import {
   type BrokenLink,
@@ -15,7 +16,7 @@ import {
 import type { Observation } from '../node-state/peer-monitor.js';
 import { describeMissingRole, type MissingRole, missingRoles } from '../node-table/missing-roles.js';
 import { activeIds, type NodeRow, runningIds, unreachableNodes } from '../node-table/node-rows.js';
-import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from '../status/status-descriptions.js';
+import { describeQuorum, describeUnderReplicated, type MetadataStatus } from '../status/status-descriptions.js';
 import { BUSY_JOURNAL_ADVICE, hasOfflineJournalNode } from './journal-advice.js';
 
 /**
@@ -173,7 +174,7 @@ export class ClusterHealth {
     const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#nodesWithStalledDisk({ onlyMeta: false }) : []; // a single node has its own checks
     const slowLinks = describeSlowLinks(this.#deps.states?.() ?? new Map());
     const findings = [
-      stalled.length > 0 && `a disk is stalled on ${listOf(stalled)}`,
+      stalled.length > 0 && `a disk is stalled on ${nodeList(stalled)}`,
       describeLinks(links),
       slowLinks,
       describeNodesAs(failed, 'unreachable'),
@@ -199,7 +200,7 @@ export class ClusterHealth {
 }
 
 const describeNodesAs = (nodes: readonly number[], state: string): string =>
-  nodes.length === 0 ? '' : `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
+  nodes.length === 0 ? '' : `${nodeList(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
 const missingAdvice = (count: number): string => `Start or replace the missing node${count === 1 ? '' : 's'}`;
 
 /** Removes what the check's `detail` says about these unreachable nodes, for a view that has already listed them. */

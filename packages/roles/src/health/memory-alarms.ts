@@ -9,6 +9,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { MemoryPressure } from '@robustmq/mqtt-broker';
 import type { Health } from '@robustmq/node-runtime';
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import type { Logger } from '@robustmq/stdx/logger';
 import { keyOf } from '../node-table/node-keys.js';
 import type { NodeRow } from '../node-table/node-rows.js';
@@ -72,7 +73,7 @@ export class MemoryAlarms {
   #describe(): string {
     const { nodeId, localPressure } = this.#deps;
     const nodes = this.#alarmedNodes.length === 0 ? [nodeId] : this.#alarmedNodes;
-    const who = nodes.length === 1 ? `node ${nodes[0]} is` : `nodes ${nodes.join(', ')} are`;
+    const who = `${nodeList(nodes)} ${nodes.length === 1 ? 'is' : 'are'}`;
     const sessions = localPressure() === 'critical' ? 'sessions' : 'persistent sessions';
     return `${who} low on memory, so new ${sessions}, subscriptions, and retained and delayed messages are refused. Add memory or raise --max-old-space-size, or delete unused sessions and retained messages; see docs/reference/memory.md`;
   }

@@ -5,6 +5,7 @@ import type { Config } from '@robustmq/node-runtime';
 import { formatByteSize, MiB } from '@robustmq/stdx/byte-size';
 import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { formatInteger, plural } from '@robustmq/stdx/internal/wording';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import { formatDuration } from '../status/bridge-status.js';
@@ -137,7 +138,7 @@ export function describeBacklogs(
   if (largest === undefined || oldest === undefined) return [];
   const ranked = largest === oldest ? { 'Largest and oldest': largest } : { Largest: largest, Oldest: oldest };
   return Object.entries<Backlog>(ranked).map(([rank, one]) => {
-    const count = `${one.messages.toLocaleString('en-US')} ${one.messages === 1 ? 'message' : 'messages'}`;
+    const count = plural(one.messages, 'message');
     const size = `${one.isEstimated ? 'about ' : ''}${formatByteSize(one.bytes)} in ${count}`;
     const age = `waiting for ${formatDuration(one.oldestMessageAgeMs)}`;
     const text = `${rank} backlog: ${one.kind} ${JSON.stringify(one.name)}, ${size}, ${age}`;
@@ -155,7 +156,7 @@ export function describeDeadLetterSpace(
   if (deadLetters === undefined) return [];
   const { bytes, owners, command } = deadLetters;
   const named = owners.map(
-    ({ kind, name, messages }) => `${messages.toLocaleString('en-US')} of the ${kind} ${JSON.stringify(name)}`,
+    ({ kind, name, messages }) => `${formatInteger(messages)} of the ${kind} ${JSON.stringify(name)}`,
   );
   const size = `Dead letters and their copies under $refused/ take about ${formatByteSize(bytes)}`;
   const text = named.length === 0 ? size : `${size}, including ${named.join(', ')}`;

@@ -2,6 +2,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
+import { plural } from '@robustmq/stdx/internal/wording';
 import type { BridgeMetadataStore } from '../settings/bridge-metadata-store.js';
 import { type BridgeProblem, type BridgeReport, formatDuration, lagMsOf } from '../status/bridge-status.js';
 
@@ -89,9 +90,9 @@ export function clusterBridgeProblems(responses: readonly NodeBridges[]): Bridge
 /** Describes the queue and the commands that resolve it. */
 export function describeOrphan(report: OrphanReport): string {
   const { name, filters, queued, behindMs, isGrowing, deadLetters, deliveredBy } = report;
-  const what = `up to ${queued} ${queued === 1 ? 'message is' : 'messages are'} queued for ${filters.join(', ') || 'it'}`;
+  const what = `up to ${plural(queued, 'message is', 'messages are')} queued for ${filters.join(', ') || 'it'}`;
   const queue = `${what}, lag ${formatDuration(behindMs)}${isGrowing ? ', and new ones are added' : ''}`;
-  const letters = `it has ${deadLetters} dead ${deadLetters === 1 ? 'letter' : 'letters'}`;
+  const letters = `it has ${plural(deadLetters ?? 0, 'dead letter')}`;
   const state = deadLetters === undefined ? queue : filters.length === 0 ? letters : `${queue}; ${letters}`;
   if (deliveredBy !== undefined) return `${state}: ${deliveredBy} delivers them`;
   return `${state}: \`bridges deliver ${name} --to BRIDGE\` sends them, \`bridges discard ${name}\` deletes them`;

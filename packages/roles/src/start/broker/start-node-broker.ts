@@ -5,6 +5,7 @@ import type { BrokerOptions } from '@robustmq/mqtt-broker';
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import type { CheckResult } from '@robustmq/node-runtime';
+import { plural } from '@robustmq/stdx/internal/wording';
 import { impairmentOf } from '../../health/degraded-broker-check.js';
 import type { ServingBroker } from '../../node/broker-instance.js';
 import type { Node } from '../../node/node.js';
@@ -118,7 +119,7 @@ function healthOf(
 
 function checkWills(unstored = 0): CheckResult {
   if (unstored === 0) return { ok: true };
-  const wills = unstored === 1 ? '1 will is' : `${unstored} wills are`;
+  const wills = plural(unstored, 'will is', 'wills are');
   const detail = `${wills} only in memory, and can be lost in a crash or a restart, because the metadata disk is full: free some space`;
   return { ok: true, degraded: true, detail };
 }

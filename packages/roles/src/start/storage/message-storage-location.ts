@@ -7,11 +7,11 @@
 import { type JournalNodeUsage, listJournalNodes } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes, PROGRAM_ORIGIN } from '@robustmq/node-runtime';
+import { nodeList } from '@robustmq/stdx/internal/wording';
 import { pause } from '@robustmq/stdx/pause';
 import { type Node, runsRole } from '../../node/node.js';
 import { NODE_KEYS } from '../../node-table/node-keys.js';
 import { retryUntilReady } from '../../rpc-clients/retry-until-ready.js';
-import { listOf } from '../../status/status-descriptions.js';
 import { runsJournal } from './leftover-replicas.js';
 
 const STORING_BROKERS = NODE_KEYS.storingBroker.prefix;
@@ -62,7 +62,7 @@ async function decideFromOtherNodes(
       return mustStoreMessages(here, found);
     }
     steps.reportWait(
-      `waiting up to ${ROLES_MS_MAX / 1000} s for ${listOf(missing)} (${config.join ? 'join' : 'meta.peers'}), which may have the journal role; otherwise this node stores messages itself`,
+      `waiting up to ${ROLES_MS_MAX / 1000} s for ${nodeList(missing)} (${config.join ? 'join' : 'meta.peers'}), which may have the journal role; otherwise this node stores messages itself`,
     );
     await pause(clock, POLL_INTERVAL_MS, signal);
     signal.throwIfAborted();
