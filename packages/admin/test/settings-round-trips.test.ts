@@ -27,9 +27,7 @@ const EXAMPLES = readdirSync(DOCS, { recursive: true, encoding: 'utf8' })
   .filter((page) => page.endsWith('.md'))
   .flatMap((page) =>
     Array.from(readFileSync(join(DOCS, page), 'utf8').matchAll(/```toml\n(.*?)```/gs), ([, text = ''], index) => {
-      const all = parseFileContents(page, text, () => {}).assignments.map(
-        ({ path, value }) => [path.join('.'), value] as const,
-      );
+      const all = parseFileContents(page, text, () => {}).map(({ path, value }) => [path.join('.'), value] as const);
       return [`${index + 1} of ${page}`, all.filter(([key]) => isAmong(key, SHARED))] as const;
     }),
   )

@@ -116,21 +116,19 @@ it('an unknown variable leads to a variable', () => {
   );
 });
 
-it('all errors of a file are reported at once, and none that only follows from another', () => {
+it('all invalid settings of a file are reported at once, and none that only follows from another', () => {
   const lines = [
-    'data_path = /d',
     'log.levle = "info"',
     'journal.retention = "6M"',
     'mqtt.limits.max_inflight = "x"',
     'http.tls.cert = "c.pem"',
     'streams.a.filtre = "a"',
     'streams.a.retention = "1d"',
-    'streams.b.filter = b/#',
     'grpc = { bind = "0.0.0.0:1228", secrt = "0123456789abcdef" }',
   ];
   const reported = String(outcome(lines.join('\n'))).split('\n');
-  expect(reported.slice(1).map((line) => /not TOML|(\w+\.)+\w+(?=;| must| is req)/.exec(line)?.[0])).toEqual([
-    ...['not TOML', 'not TOML', 'log.levle', 'streams.a.filtre', 'grpc.secrt'],
+  expect(reported.slice(1).map((line) => /(\w+\.)+\w+(?=;| must| is req)/.exec(line)?.[0])).toEqual([
+    ...['log.levle', 'streams.a.filtre', 'grpc.secrt'],
     ...['journal.retention', 'mqtt.limits.max_inflight', 'http.tls.key'],
   ]);
 });

@@ -96,9 +96,6 @@ it('A variable that ends with PORT gets a warning, unless Kubernetes has set it'
 });
 
 it.each([
-  ['[log]\n\u00a0level = "warn"', /:2:1: not TOML: the line contains a no-break space \(U\+00A0\)/],
-  ['[log]\nlevel =\u200b"warn"', /an invisible character \(U\+200B\)/],
-  ['```toml\n[log]\n```', /:1:1: not TOML: this is a Markdown code fence/],
   ['[mqtt.listeners.tls]\nmin_version = 1.3', /min_version must be text in quotes: write "1.3"/],
   ['[bridges.a]\npassword = 1234', /password must be text: put it in quotes/],
 ])('The cause is named for %j', (toml, message) => {

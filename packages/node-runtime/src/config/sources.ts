@@ -8,51 +8,25 @@ import { settingOfVariable } from './environment.js';
 import { isPathSetting } from './path-expansion.js';
 import { isTable, quantityAt, settingAt } from './schema-key-tree.js';
 import { type Assignment, parseSettingText, parseText, parseTomlValue, type Warn } from './setting-assignment.js';
-import { findTomlLines, lineOf, pathAtLine } from './toml-line-numbers.js';
-import { explainTomlMistake } from './toml-syntax-errors.js';
-import { listProblems } from './validation-messages.js';
+import { findTomlLines, lineOf } from './toml-line-numbers.js';
 
 /** Settings that are part of storage keys. Stripping a trailing newline from them would select different data. */
 const KEY_PREFIX_SETTINGS = new Set(['prefix', 'namespace']);
 
-/** More syntax errors than this suggest a file in another format. */
-const SYNTAX_ERRORS_MAX = 10;
-
 /** Far above the deepest setting. */
 const DEPTH_MAX = 16;
 
-export interface FileContents {
-  readonly assignments: readonly Assignment[];
-  /** The lines that are not TOML, each with the key that it would set. */
-  readonly skipped: readonly { readonly path: readonly string[]; readonly problem: string }[];
-}
+const SYNTAX_HINT =
+  'Write each key once, as key = value, with plain spaces, and text, durations and sizes in straight quotes';
 
-/** Skips a malformed line if the following ones do not depend on it. Otherwise throws CONFIG_UNREADABLE. */
-function parseLeniently(
-  file: string,
-  original: string,
-): Pick<FileContents, 'skipped'> & { readonly text: string; readonly tables: Record<string, unknown> } {
-  const lines = original.split('\n');
-  const skipped: FileContents['skipped'][number][] = [];
-  for (;;) {
-    const text = lines.join('\n');
-    try {
-      return { text, tables: parseToml(text), skipped };
-    } catch (error) {
-      if (!(error instanceof TomlError)) throw error;
-      const { line, column } = error;
-      const [reason = ''] = error.message.replace(/^Invalid TOML document: /, '').split('\n');
-      const advice = explainTomlMistake(text, { line, column, reason });
-      skipped.push({ path: pathAtLine(text, line), problem: `${file}:${line}:${column}: not TOML: ${advice}` });
-      const isWholeSetting = /^\s*[\w.-]+\s*=(?!\s*([[{]|"""|'''))/.test(lines[line - 1] ?? '');
-      if (
-        !isWholeSetting ||
-        skipped.length === SYNTAX_ERRORS_MAX ||
-        !isToml(`${lines.slice(0, line - 1).join('\n')}\n`)
-      )
-        throw new RuntimeError('CONFIG_UNREADABLE', listProblems(skipped.map(({ problem }) => problem)));
-      lines[line - 1] = '';
-    }
+/** The error omits the parser's excerpt, also as its cause, because that may show a secret. Throws CONFIG_UNREADABLE. */
+function parseTables(file: string, text: string): Record<string, unknown> {
+  try {
+    return parseToml(text);
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    const [reason] = error.message.split('\n');
+    throw new RuntimeError('CONFIG_UNREADABLE', `${file}:${error.line}:${error.column}: ${reason}. ${SYNTAX_HINT}`);
   }
 }
 
@@ -66,16 +40,16 @@ export function isToml(text: string): boolean {
 }
 
 /** Throws CONFIG_UNREADABLE. */
-export const readFileContents = (file: string, warn: Warn): FileContents =>
+export const readFileContents = (file: string, warn: Warn): Assignment[] =>
   parseFileContents(file, readConfigFile(file, '--config or ROBUSTMQ_CONFIG'), warn);
 
 /** `file` is the name in messages. Throws CONFIG_UNREADABLE. */
-export function parseFileContents(file: string, original: string, warn: Warn): FileContents {
-  const { text, tables, skipped } = parseLeniently(file, original);
+export function parseFileContents(file: string, text: string, warn: Warn): Assignment[] {
+  const tables = parseTables(file, text);
   assertShallow(file, tables);
   const lines = findTomlLines(text);
   const lineTexts = text.split('\n');
-  const assignments = [...leaves(tables, [])].map(({ path, value }) => {
+  return [...leaves(tables, [])].map(({ path, value }) => {
     const line = lineOf(lines, path);
     const origin = line === undefined ? file : `${file}:${line}`;
     // A user may mean ten thousand by 10.000, but TOML parses it as a float, which validates as the integer 10.
@@ -85,7 +59,6 @@ export function parseFileContents(file: string, original: string, warn: Warn): F
       );
     return { path, value, origin };
   });
-  return { assignments, skipped };
 }
 
 /** Throws CONFIG_UNREADABLE. */

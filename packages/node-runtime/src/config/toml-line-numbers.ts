@@ -29,17 +29,6 @@ export function findTomlLines(text: string): TomlLines {
   return lines;
 }
 
-/** Returns the path of the key or table on a line, or an empty path if there is none. Works on invalid TOML too. */
-export function pathAtLine(text: string, line: number): readonly string[] {
-  const lines = text.split(/\r?\n/).slice(0, line);
-  const lineText = lines.pop() ?? '';
-  const header = TABLE_LINE.exec(lineText);
-  if (header) return keyParts(header[1] ?? '');
-  const table = lines.findLast((one) => TABLE_LINE.test(one)) ?? '';
-  const key = KEY_LINE.exec(lineText)?.[1];
-  return key === undefined ? [] : [...keyParts(TABLE_LINE.exec(table)?.[1] ?? ''), ...keyParts(key)];
-}
-
 /** Returns the line of the key, or of its nearest enclosing table that appears in the file. */
 export function lineOf(lines: TomlLines, path: readonly string[]): number | undefined {
   for (let depth = path.length; depth > 0; depth--) {

@@ -76,13 +76,6 @@ export function parseQuantity(value: unknown, { quantity, scale }: Unit): number
   return amount === undefined ? undefined : Number(amount.toFixed(3)) / scale;
 }
 
-/** Says how to write a value with a unit for this setting. Returns undefined if the value is nothing of the kind. */
-export function quantityAdvice(name: string, value: unknown, unit: Unit): string | undefined {
-  if (parseQuantity(value, unit) !== undefined) return `write ${publicName(name)} = "${value}"`;
-  const ambiguity = QUANTITIES[unit.quantity].ambiguity(String(value));
-  return ambiguity && `set ${publicName(name)}; ${ambiguity}`;
-}
-
 /**
  * Removes phrases such as "in milliseconds" from a description. They are there for the broker's numeric option, which
  * has the same description, but users write the unit in the value.
