@@ -303,7 +303,7 @@ it('warns of a mistaken filter or consumer when a queue is added, and while it h
   await using api = await DashboardFixture.start({ broker: { logger: { ...nullLogger, warn } } });
   await api.logIn();
   const { body } = await api.call(addQueue, { name: group, topicFilter: 'jobs/*', consumers: ['ann,bob'] });
-  const ofFilter = expect.stringContaining('contains *, which is not a wildcard');
+  const ofFilter = expect.stringContaining('contains "*", which has no special meaning');
   expect(body.warnings).toEqual([ofFilter, expect.stringContaining('the single consumer "ann,bob"')]);
   expect(warn.mock.calls.flat()).toEqual(expect.arrayContaining(body.warnings));
   expect((await api.call(listQueues)).body.items[0]?.warnings).toEqual([ofFilter]);

@@ -144,7 +144,7 @@ export class EntryTokens {
     return (PLAIN_QUOTED.exec(text) ?? (this.#quoting === 'marked' ? MARKED_QUOTED.exec(text) : null))?.[0];
   }
 
-  #topic(text: string, mistakes: Mistakes): string {
+  #topic(text: string, mistakes: readonly RegExp[]): string {
     this.rest = '';
     if (this.#quotedAtStart(text) === text) return unquote(text);
     const mistake = mistakeIn(text, mistakes);
@@ -166,37 +166,28 @@ function unquote(text: string): string {
   }
 }
 
-type Mistakes = readonly (readonly [pattern: RegExp, what: string])[];
-
-const MISTAKES: Mistakes = [
-  [/[-=]>|<-/, 'an arrow; a new name follows " -> ", with a space on each side'],
-  [/[,;]/, 'a comma or semicolon; an entry has one topic'],
-  [/\([^)]*\||^([^/|]+\/).*\|\1/, 'alternatives with |; an entry has one topic'],
-  [/ /, 'a space; options come before the topic, in lower case and without spaces, and an entry has one topic'],
-  [/^["'`]|["'`]$/, 'a quote at its start or end'],
-  [/^(?:topics?|filters?|pattern)[=:]|^(?:mqtt|ws)s?:\/\//i, 'a label or an address; the topic is written alone'],
-  [/^\w+=[^/]*$/, 'what looks like an option; the topic comes last'],
-  [/^(?:!|-)/, 'a symbol at its start; only a route excludes topics, with one "-"'],
-  [/\*/, '*, which is not a wildcard; + matches one level, and # all levels below'],
-  [/[$\\]\d|\$\(\d+\)|(?<!\$)\{\d+\}/, `a placeholder in another syntax; the first wildcard is \${1}`],
-  [
-    /%[cu](?![a-z\d])|(?:\$\(?|(?<!\$)[{<]|(?:^|\/):)(?:client(?:_?id)?|user(?:name)?)\b/i,
-    `a placeholder in another syntax; the names of a client are \${clientid} and \${username}`,
-  ],
-  [/\$\{[^$}]*$/, 'a placeholder that is not closed'],
-  [
-    /(?:^|\/)(?:[<{]+[a-z_]+[>}]+|\.\.\.)(?:\/|$)/i,
-    'a level that looks like a wildcard; + matches one level, and # all levels below',
-  ],
-  [/^[(<[].*[)>\]]$/, 'brackets around it'],
-  [/>/, '>, which is neither a wildcard nor an arrow; write # or " -> "'],
-  [/\\/, 'a backslash; levels are separated by /, and nothing is escaped'],
+/** Text that is valid in a topic, but is more likely meant as syntax. quoteTopic() quotes a topic that has any. */
+const MISTAKES: readonly RegExp[] = [
+  /[-=]>|<-/, // an arrow
+  /[,; ]|\([^)]*\||^([^/|]+\/).*\|\1/, // several topics or words
+  /^["'`]|["'`]$|^[(<[].*[)>\]]$/, // quotes or brackets around it
+  /^(?:topics?|filters?|pattern)[=:]|^(?:mqtt|ws)s?:\/\//i, // a label or an address
+  /^\w+=[^/]*$|^[!-]/, // an option or a negation
+  // Placeholders and wildcards in another syntax.
+  /[$\\]\d|\$\(\d+\)|(?<!\$)\{\d+\}|\$\{[^$}]*$/,
+  /%[cu](?![a-z\d])|(?:\$\(?|(?<!\$)[{<]|(?:^|\/):)(?:client(?:_?id)?|user(?:name)?)\b/i,
+  /(?<=^|\/)(?:[<{]+[a-z_]+[>}]+|\.\.\.)(?=\/|$)/i,
+  /[*>\\]/,
 ];
-const FILTER_MISTAKES: Mistakes = [...MISTAKES, [/\$\{/, 'a placeholder, which is plain text in this filter']];
+/** For a filter without placeholders. */
+const FILTER_MISTAKES: readonly RegExp[] = [...MISTAKES, /\$\{/];
 
-function mistakeIn(topic: string, mistakes: Mistakes): string | undefined {
+/** Describes the first suspicious text in a topic, or returns undefined. */
+function mistakeIn(topic: string, mistakes: readonly RegExp[]): string | undefined {
   const text = topic.replace(/^(\$replay\/[^/,]*),acknowledged\//, '$1/');
-  return oddCharacterIn(text) ?? mistakes.find(([pattern]) => pattern.test(text))?.[1];
+  const [match] = mistakes.find((pattern) => pattern.test(text))?.exec(text) ?? [];
+  const found = oddCharacterIn(text) ?? (match && JSON.stringify(match));
+  return found && `${found}, which has no special meaning here (docs/reference/configuration-syntax.md#quote-a-topic)`;
 }
 
 function inQuotes(text: string, quoting: 'plain' | 'marked'): string {
@@ -214,18 +205,12 @@ export function quoteTopic(topic: string, quoting: 'plain' | 'marked' = 'marked'
   return needsQuotes ? inQuotes(topic, quoting) : topic;
 }
 
-/** In a value of its own, these need other words than in an entry. */
-const VALUE_MISTAKES: Mistakes = [
-  [/[,;]/, 'a comma or semicolon; only one filter is allowed'],
-  [/ /, 'a space; only one filter is allowed, without options'],
-];
-
 /**
  * Checks a filter that is a value of its own, as in a table, a flag or an object, for the same mistakes as in an entry.
  * Returns what is suspicious, as a phrase whose subject is the filter.
  */
 export function filterMistake(filter: string, { hasPlaceholders = false } = {}): string | undefined {
-  const mistake = mistakeIn(filter, [...VALUE_MISTAKES, ...(hasPlaceholders ? MISTAKES : FILTER_MISTAKES)]);
+  const mistake = mistakeIn(filter, hasPlaceholders ? MISTAKES : FILTER_MISTAKES);
   return mistake && `${JSON.stringify(filter)} is taken literally, but contains ${mistake}`;
 }
 

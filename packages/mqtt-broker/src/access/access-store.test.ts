@@ -65,7 +65,7 @@ it('An ambiguous rule that is already stored stays in force, and does not block 
   await expect(store.setRules('10', [rule])).rejects.toThrow(/living room/);
   await meta.put('mqtt/default/acl/10', Buffer.from(JSON.stringify({ rules: [rule] })));
   await store.setRules('10', [rule, 'deny all a']);
-  await expect(store.setRules('10', [rule, 'deny all a user=bob'])).rejects.toThrow(/"a user=bob" contains a space/);
+  await expect(store.setRules('10', [rule, 'deny all a user=bob'])).rejects.toThrow(/"a user=bob" contains " "/);
   const told: string[] = [];
   const deps = { meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger };
   const watched = await watchOneSet(deps, (rules) => {

@@ -296,7 +296,7 @@ it('lets a handler finish and publish while the broker closes', async () => {
 it('warns of a mistaken filter, and of an entry that misses its queue', async () => {
   await test.broker.work('email-jobs', 'mail/*', () => {});
   await test.broker.reconfigure({ rules: [], limits: {}, queues: { email_jobs: { consumers: ['ann'] } } });
-  for (const text of ['*, which is not a wildcard', 'do not apply to the queue email-jobs'])
+  for (const text of ['which has no special meaning', 'do not apply to the queue email-jobs'])
     expect(warn).toHaveBeenCalledWith(expect.stringContaining(text));
 });
 
