@@ -21,14 +21,6 @@ export interface AcceptedFiles {
   readonly node?: { readonly key: Buffer; readonly hosts: readonly string[] } | undefined;
 }
 
-/** A certificate that the server presents without its issuer. */
-interface LoneCertificate {
-  /** Its position in `certificates`. */
-  readonly index: number;
-  readonly file: string;
-  readonly fingerprint: string;
-}
-
 const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
 const ANY_USAGE = '2.5.29.37.0';
 const LIST_BEGIN = /-----BEGIN X509 CRL-----/g;
@@ -148,7 +140,8 @@ export class TlsAcceptance {
       else if (before && chain.length < (before.#chains[index]?.length ?? 0))
         found.push({
           fields,
-          message: 'the certificate chain has become shorter: clients that lack an issuer will refuse it',
+          message:
+            'the certificate chain has become shorter: clients that lack an issuer will refuse it, so add the issuer to the file unless it is a root',
         });
     }
     for (const one of node ? [] : this.#authorities) {
@@ -179,25 +172,6 @@ export class TlsAcceptance {
         return refusal(`lacks its issuer "${lost.part.name}", which the previous version had`);
     }
     return undefined;
-  }
-
-  /**
-   * Returns the certificates that come without an issuer, although those that they replace had one. Clients accept
-   * them only if the new issuer is a root. `before` has those among `inUse`, by their position. @internal
-   */
-  withLostChain(
-    inUse: TlsAcceptance,
-    before: readonly LoneCertificate[],
-    nowMs: number,
-    ca = this.#files.ca,
-  ): LoneCertificate[] {
-    return this.#chains.flatMap(([leaf, ...issuers], index) => {
-      if (!leaf || isRoot(leaf) || issuers.length > 0) return [];
-      const hadChain = (inUse.#chains[index]?.length ?? 0) > 1;
-      if (!hadChain && !before.some((one) => one.index === index)) return [];
-      const known = [...(inUse.#chains[index] ?? []).filter(isRoot), ...(ca ? certificatesIn(ca) : [])];
-      return validSignerOf(leaf, known, nowMs) ? [] : { index, file: leaf.file, fingerprint: leaf.x509.fingerprint256 };
-    });
   }
 
   /**

@@ -271,14 +271,14 @@ it.each<[string, Files, Files, RegExp]>([
     chain(ofFirst),
     /^applied.*shorter/,
   ],
-  ['by another CA applies', chain(old, first), chain(ofSecond), /^applied.*shorter/],
+  ['by another CA applies', chain(old, first), chain(ofSecond), /^applied.*shorter.*add the issuer/],
   ['without its root applies', chain(server, otherRoot), chain(server), /^applied.*shorter/],
   ['whose issuer is in ca applies', chain(stolen, issuer), chain(device), /^applied.*shorter/],
 ])('a renewal %s', async (_what, before, after, outcome) => {
   await using rig = await start(before);
   rig.warnings.length = 0;
   await rig.reload(after);
-  expect(rig.status?.failure ?? `applied: ${rig.warnings}`).toMatch(outcome);
+  expect(rig.status?.failure ?? rig.status?.problem ?? `applied: ${rig.warnings}`).toMatch(outcome);
   await using restarted = await start(after);
   expect(restarted.status?.problem).toBeUndefined();
 });

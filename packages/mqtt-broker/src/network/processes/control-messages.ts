@@ -7,7 +7,6 @@ import type { ThrottleEvent } from '../transport/accept-throttle.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import type { Handshake } from '../transport/lockout-detector.js';
-import type { ClientVerdict } from '../transport/lone-certificates.js';
 import type { ClientTransport } from '../transport/transport.js';
 
 /** A command from the server. The response carries the same `order` number. */
@@ -60,7 +59,7 @@ export type Report =
       readonly fields: { readonly address: string };
       readonly message: RefusalMessage;
     }
-  | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake | ClientVerdict }
+  | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake }
   | { readonly what: 'throttle'; readonly listener: number; readonly event: ThrottleEvent }
   | { readonly what: 'limit'; readonly listener: number; readonly limit: LimitName; readonly who: object };
 

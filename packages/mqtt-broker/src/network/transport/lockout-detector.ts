@@ -2,7 +2,6 @@
 // signed, or that were admitted before, count, so that a stranger cannot raise the problem.
 
 import type { Logger } from '@robustmq/stdx/logger';
-import { type ClientVerdict, ClientVerdicts } from './lone-certificates.js';
 import { whyDistrusted } from './tls-handshake-errors.js';
 
 /** How many fingerprints of admitted clients are remembered. */
@@ -35,8 +34,6 @@ interface Outcomes {
 const EXPIRED: Readonly<Record<string, string>> = { CERT_HAS_EXPIRED: 'a CA', CRL_HAS_EXPIRED: 'a revocation list' };
 
 export class LockoutDetector {
-  /** Whether clients accept the server's own certificates. */
-  readonly verdicts = new ClientVerdicts();
   readonly #logger: Logger;
   /** Fingerprints, the most recent last. */
   readonly #admitted = new Set<string>();
@@ -47,12 +44,7 @@ export class LockoutDetector {
     this.#logger = logger;
   }
 
-  record(observed: Handshake | ClientVerdict): void {
-    if ('verdict' in observed) this.verdicts.record(observed);
-    else this.#recordHandshake(observed);
-  }
-
-  #recordHandshake({ files, fingerprint, refusal }: Handshake): void {
+  record({ files, fingerprint, refusal }: Handshake): void {
     const outcomes = this.#outcomes.get(files) ?? {};
     dropOldestAbove(this.#outcomes.set(files, outcomes), VERSIONS_MAX);
     if (refusal === undefined) {
