@@ -103,7 +103,7 @@ export async function openNode(
     const copy = new StateBackup(directory, name, { disk, logger });
     machine.copyTo(copy);
     // The state copy is missing after a repair, and in a directory created by a version without this feature.
-    if (recovered.raft.log.firstIndex > 1 && (await copy.isMissing(machine.loadedBytes))) await machine.keepCopy?.();
+    if (recovered.raft.log.firstIndex > 1 && (await copy.isMissing(machine.stateBytes))) await machine.keepCopy?.();
     const limits = options.group;
     const positions = await KnownPositions.open({ disk, path: positionsFileIn(directory, name), clock, logger });
     closing.push(`positions of ${name}`, () => positions.flush());

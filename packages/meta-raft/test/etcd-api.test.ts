@@ -1,7 +1,7 @@
 // Tests the responses, status codes and error texts that etcd clients rely on.
 
 import { credentials, Metadata, Server, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -30,6 +30,7 @@ import {
 import { Event_EventType } from '../src/gen/mvccpb/kv.js';
 import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import { mountEtcdServices } from '../src/service/mount-etcd-services.js';
+import { Watcher } from '../src/state/watch-hub.js';
 
 const b = (text: string) => Buffer.from(text);
 /** Creates a message with defaults for all other fields, as a client in another language sends it. */
@@ -411,6 +412,17 @@ describe('Watch', () => {
     expect(await next()).toMatchObject({ created: true });
     await ask(kv.put.bind(kv), put({ key: b('a'), value: b('1') }));
     expect((await next()).events).toMatchObject([{ kv: { value: b('1') } }]);
+    stream.cancel();
+  });
+
+  it('examines only the watches of a stream that a change affects', async () => {
+    const { stream, next } = open();
+    for (let i = 0; i < 50; i++) stream.write(create({ key: b(`k${i}`) }));
+    for (let i = 0; i < 50; i++) await next();
+    const take = jest.spyOn(Watcher.prototype, 'take');
+    await ask(kv.put.bind(kv), put({ key: b('k7') }));
+    expect(await next()).toMatchObject({ watchId: 7, events: [{}] });
+    expect(new Set(take.mock.contexts).size).toBe(1);
     stream.cancel();
   });
 

@@ -16,6 +16,12 @@ describe('the log of a node', () => {
     expect(compactionPoint(limitsFor(limits, { ...members, voters: [1] }, 2_000_000), few)).toBeUndefined();
   });
 
+  it('without followers is compacted less often if the state is larger, because that copies the state', () => {
+    const alone = (stateMiB: number) => limitsFor(limits, { ...members, voters: [1] }, stateMiB * 2 ** 20);
+    expect([0, 1, 3, 500].map((size) => alone(size).entriesMax)).toEqual([2000, 2000, 6000, 10_000]);
+    expect([0, 1, 3, 500].map((size) => alone(size).bytesMax / 2 ** 20)).toEqual([2, 2, 6, 16]);
+  });
+
   it('with a follower retains the entries that the follower may need', () => {
     const withLearner = limitsFor(limits, { ...members, voters: [1], learners: [2] });
     expect(compactionPoint(withLearner, log)).toBeUndefined();

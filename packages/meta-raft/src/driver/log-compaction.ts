@@ -8,6 +8,8 @@ import type { LogIndex, Membership } from '../core/types.js';
 const SINGLE_NODE_ENTRIES_MAX = 2000;
 /** The byte limit for a single-node group: enough for a few thousand sessions written at once. */
 const SINGLE_NODE_BYTES_MAX = 2 * MiB;
+/** Both limits apply to each MiB of the state, up to this many. */
+const SINGLE_NODE_SCALE_MAX = 8;
 
 /**
  * While a follower catches up from a snapshot, the log may grow to this many times `bytesMax`. For example, sending a
@@ -35,13 +37,14 @@ export interface LogExtent {
 export function limitsFor(
   limits: CompactionLimits,
   { voters, votersOutgoing, learners }: Membership,
-  copiedBytes = 0,
+  stateBytes = 0,
 ): CompactionLimits {
   if (voters.length + votersOutgoing.length + learners.length > 1) return limits;
+  // Each compaction copies the state, which must not cost more than the writes since the last one.
+  const scale = Math.min(Math.max(1, stateBytes / MiB), SINGLE_NODE_SCALE_MAX);
   return {
-    entriesMax: Math.min(limits.entriesMax, SINGLE_NODE_ENTRIES_MAX),
-    // Each compaction copies the state, which must not cost more than the writes since the last one.
-    bytesMax: Math.min(limits.bytesMax, Math.max(SINGLE_NODE_BYTES_MAX, 2 * copiedBytes)),
+    entriesMax: Math.min(limits.entriesMax, scale * SINGLE_NODE_ENTRIES_MAX),
+    bytesMax: Math.min(limits.bytesMax, scale * SINGLE_NODE_BYTES_MAX),
     entriesKept: 0,
   };
 }

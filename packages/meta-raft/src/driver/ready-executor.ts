@@ -42,6 +42,8 @@ export class ReadyExecutor<Result> {
   #blocked: StorageWrite[] | undefined;
   #released: StorageWrite[] = [];
   #isCompacting = false;
+  /** The size of the state at the last compaction. */
+  #compactedStateBytes = 0;
 
   constructor(options: ReadyExecutorOptions<Result>) {
     const { raft, stateMachine, spool, clock, logger, requestTurn, sendSnapshot } = options;
@@ -154,10 +156,11 @@ export class ReadyExecutor<Result> {
 
   #compactWhenDue(): void {
     const { raft, stateMachine, compaction } = this.#options;
-    const limits = limitsFor(compaction, raft.membership, stateMachine.copiedBytes);
+    const limits = limitsFor(compaction, raft.membership, this.#compactedStateBytes);
     const point = compactionPoint(limits, raft.log, raft.membersCatchUpFrom);
     if (point === undefined || this.#isCompacting) return;
     this.#isCompacting = true;
+    this.#compactedStateBytes = stateMachine.stateBytes ?? 0;
     const cut = () => this.#compact(point);
     if (stateMachine.keepCopy) void stateMachine.keepCopy().then(cut);
     else cut();

@@ -47,8 +47,8 @@ export interface StateMachine<Result> {
   snapshot(): Promise<StateSnapshot>;
   /** Writes a second copy of the state before log compaction. May overlap other calls. Never rejects. */
   readonly keepCopy?: (() => Promise<void>) | undefined;
-  /** The bytes of state that the last keepCopy() read. */
-  readonly copiedBytes?: number;
+  /** A lower bound of the size of a snapshot. */
+  readonly stateBytes?: number;
   /**
    * Replaces the whole state atomically and durably. If the chunks are corrupt or truncated, rejects and keeps the old
    * state.

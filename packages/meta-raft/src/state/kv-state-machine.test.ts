@@ -271,7 +271,7 @@ describe('watch (the validators of etcd)', () => {
       at.apply(transact(put(key)));
       hub.changed();
     }
-    expect(woken).toEqual(['a', 'a', 'a', 'b']); // a has not consumed its change yet
+    expect(woken).toEqual(['a', 'b']);
     const seen: string[] = [];
     drain(ofA, seen, 10);
     expect(seen).toEqual(['3 0 "a1" v']);

@@ -11,6 +11,7 @@ import {
   type LeaseId,
   type LiveVersion,
   type StoredVersion,
+  VERSION_RECORD_BYTES_MIN,
   type Version,
   versionRecordKey,
 } from './record-codec.js';
@@ -25,6 +26,10 @@ const VERSION_BYTES = 300;
 /** Estimates a version's heap usage. */
 function heapBytesOf(version: CompactKeyVersion): number {
   return VERSION_BYTES + version.bytes;
+}
+
+function storedBytesOf(version: CompactKeyVersion): number {
+  return VERSION_RECORD_BYTES_MIN + version.bytes;
 }
 
 /** Estimates the heap that a key's latest version needs. It includes the version that a deletion would add. */
@@ -56,6 +61,7 @@ export class MvccStore {
   #compactedRevision = 0;
   #liveKeys = 0;
   #liveBytes = 0;
+  #storedBytes = 0;
   /** The estimated heap usage of the versions in #changes. */
   #historyBytes = 0;
   /** The loaded versions that are not in #keys yet. */
@@ -83,6 +89,11 @@ export class MvccStore {
   /** The estimated heap that the existing keys need. */
   get liveBytes(): number {
     return this.#liveBytes;
+  }
+
+  /** A lower bound of the size of all retained versions on disk. */
+  get storedBytes(): number {
+    return this.#storedBytes;
   }
 
   /** The estimated heap usage of the changes since the last compaction. */
@@ -206,6 +217,7 @@ export class MvccStore {
     this.#recordWriter.count(stored.crc);
     const version = new CompactKeyVersion(stored, stored.crc, undefined);
     this.#loaded.add(version);
+    this.#storedBytes += storedBytesOf(version);
     this.#revision = version.modRevision;
     if (version.modRevision >= this.#changesFrom) this.#record(version);
   }
@@ -252,6 +264,7 @@ export class MvccStore {
     const record = encodeVersion(draft);
     this.#recordWriter.put(versionRecordKey(draft.modRevision, draft.sub), record);
     const version = this.#index(draft, record.crc);
+    this.#storedBytes += storedBytesOf(version);
     this.#revision = version.modRevision;
     this.#record(version);
     return version;
@@ -300,8 +313,10 @@ export class MvccStore {
     const forgotten: CompactKeyVersion[] = [];
     for (let version = gone ? first : first.before; version !== undefined; version = version.before)
       forgotten.push(version);
-    for (const { modRevision, sub, crc } of forgotten.reverse())
-      this.#recordWriter.delete(versionRecordKey(modRevision, sub), crc);
+    for (const version of forgotten.reverse()) {
+      this.#recordWriter.delete(versionRecordKey(version.modRevision, version.sub), version.crc);
+      this.#storedBytes -= storedBytesOf(version);
+    }
     if (!gone) first.before = undefined;
     else if (above !== undefined) above.before = undefined;
     else {

@@ -107,6 +107,9 @@ const DELETED = 2;
 const CRC_BYTES = 4;
 const NO_BYTES = Buffer.alloc(0);
 
+/** The size of a version's record key and record, without the lease, key and value. */
+export const VERSION_RECORD_BYTES_MIN = 18 + 46;
+
 export function versionRecordKey(revision: number, sub: number): string {
   return `v/${digits(revision, 11)}/${digits(sub, 4)}`;
 }

@@ -1,6 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type KeyRange, rangeContains } from './key-range.js';
 import type { MvccStore } from './mvcc-store.js';
+import { RangeIndex } from './range-index.js';
 import type { Version } from './record-codec.js';
 
 export type WatchTake =
@@ -14,10 +15,16 @@ export type WatchTake =
 /**
  * Notifies watchers of changes. There is no per-watcher queue: each watcher is a cursor into the history. A watcher
  * that is too slow gets a compaction error instead of silently missing changes.
+ *
+ * A change visits only the watchers of its keys. The cursors of the others follow the hub's revision.
  */
 export class WatchHub {
   readonly #store: () => MvccStore;
   readonly #watchers = new Set<Watcher>();
+  readonly #byRange = new RangeIndex<Watcher>();
+  /** The watchers have been notified of all changes through this revision. */
+  #notifiedRevision = 0;
+  #nextId = 0;
 
   /** `store` is a function, because installing a snapshot replaces the store. */
   constructor(store: () => MvccStore) {
@@ -29,24 +36,45 @@ export class WatchHub {
   }
 
   /**
-   * Starts a watch at `fromRevision`, by default the next revision. `wake` is called when take() may return something.
+   * Starts a watch at `fromRevision`, by default the next revision. After take() has returned nothing, `wake` is called
+   * when it has something to return.
    */
   open(range: KeyRange, fromRevision: number | undefined, wake: () => void): Watcher {
-    const from = fromRevision ?? this.#store().revision + 1;
+    const { revision } = this.#store();
+    if (this.#watchers.size === 0) this.#notifiedRevision = revision; // a state is loaded without changed()
     const watcher = new Watcher({
+      id: this.#nextId++,
       range,
-      from,
+      from: fromRevision ?? revision + 1,
       wake,
       store: this.#store,
-      closed: () => this.#watchers.delete(watcher),
+      notifiedRevision: () => this.#notifiedRevision,
+      closed: () => {
+        if (this.#watchers.delete(watcher)) this.#byRange.delete(watcher);
+      },
     });
     this.#watchers.add(watcher);
+    this.#byRange.add(watcher);
     return watcher;
   }
 
-  /** Wakes the affected watchers. Call it after applying changes or replacing the state. */
+  /** Wakes the affected watchers, oldest first. Call it after applying changes or replacing the state. */
   changed(): void {
-    for (const watcher of this.#watchers) if (watcher.skipOthers() === 'more') watcher.wake();
+    if (this.#watchers.size === 0) return;
+    const store = this.#store();
+    const woken: Watcher[] = [];
+    for (const watcher of this.#affected(store)) if (watcher.notify()) woken.push(watcher);
+    this.#notifiedRevision = store.revision;
+    for (const watcher of woken.sort((a, b) => a.id - b.id)) watcher.wake();
+  }
+
+  #affected(store: MvccStore): ReadonlySet<Watcher> {
+    const from = this.#notifiedRevision + 1;
+    if (from < store.compactedRevision) return this.#watchers; // the changed keys are no longer known
+    const affected = new Set<Watcher>();
+    for (let revision = from; revision <= store.revision; revision++)
+      for (const { key } of store.change(revision) ?? []) this.#byRange.collect(key, affected);
+    return affected;
   }
 }
 
@@ -57,44 +85,48 @@ export interface TakeLimits {
 }
 
 interface WatcherInit {
+  readonly id: number;
   readonly range: KeyRange;
   readonly from: number;
   readonly wake: () => void;
   readonly store: () => MvccStore;
+  readonly notifiedRevision: () => number;
   readonly closed: () => void;
 }
 
 export class Watcher {
+  readonly id: number;
   readonly range: KeyRange;
   readonly #init: WatcherInit;
   #nextRevision: number;
+  /** While it is idle, no change between #nextRevision and the hub's revision affects the watcher. */
+  #state: 'idle' | 'behind' | 'closed' = 'behind';
 
   constructor(init: WatcherInit) {
     assert(init.from >= 0, 'a watch begins at a revision');
+    this.id = init.id;
     this.range = init.range;
     this.#init = init;
     this.#nextRevision = init.from;
+    this.#skipOthers();
   }
 
   /** The cursor. All earlier changes have been consumed. */
   get nextRevision(): number {
-    return this.#nextRevision;
+    if (this.#state !== 'idle') return this.#nextRevision;
+    return Math.max(this.#nextRevision, this.#init.notifiedRevision() + 1);
   }
 
   wake(): void {
     this.#init.wake();
   }
 
-  /**
-   * Advances the cursor past changes to unwatched keys, so that a change wakes only the affected watchers. Returns
-   * whether take() has anything to return.
-   */
-  skipOthers(): 'more' | 'nothing' {
-    const store = this.#init.store();
-    if (this.#nextRevision < store.compactedRevision) return 'more';
-    for (; this.#nextRevision <= store.revision; this.#nextRevision++)
-      for (const { key } of store.change(this.#nextRevision) ?? []) if (rangeContains(this.range, key)) return 'more';
-    return 'nothing';
+  /** Stops the cursor at the first new change to a watched key. Returns whether the watcher must be woken. */
+  notify(): boolean {
+    if (this.#state !== 'idle') return false;
+    this.#nextRevision = this.nextRevision;
+    this.#skipOthers();
+    return this.#state !== 'idle';
   }
 
   /**
@@ -103,6 +135,7 @@ export class Watcher {
    */
   take(limits: TakeLimits): WatchTake {
     const store = this.#init.store();
+    this.#nextRevision = this.nextRevision;
     if (this.#nextRevision < store.compactedRevision) {
       return { take: 'compacted', compactedRevision: store.compactedRevision };
     }
@@ -118,11 +151,25 @@ export class Watcher {
       }
     }
     this.#nextRevision = revision;
+    this.#skipOthers();
     if (versions.length === 0) return { take: 'nothing' };
     return { take: 'changes', versions, revision: revision - 1 };
   }
 
   close(): void {
+    this.#nextRevision = this.nextRevision;
+    this.#state = 'closed';
     this.#init.closed();
+  }
+
+  /** Advances the cursor past changes to unwatched keys, so that their compaction does not end the watch. */
+  #skipOthers(): void {
+    if (this.#state === 'closed') return;
+    const store = this.#init.store();
+    this.#state = 'behind';
+    if (this.#nextRevision < store.compactedRevision) return;
+    for (; this.#nextRevision <= store.revision; this.#nextRevision++)
+      for (const { key } of store.change(this.#nextRevision) ?? []) if (rangeContains(this.range, key)) return;
+    this.#state = 'idle';
   }
 }

@@ -31,14 +31,11 @@ const BEFORE_THE_LOG: AppliedState = { index: 0, term: 0, membership: undefined 
  */
 export class MetaStateMachine implements StateMachine<CommandResult> {
   readonly watches = new WatchHub(() => this.#state.versions);
-  /** The size of the records that were loaded at startup. */
-  loadedBytes = 0;
   readonly #store: LevelStateStore;
   readonly #clock: Clock;
   readonly #listeners = new Set<ApplyListener>();
   #state: MetaState;
   #applied: AppliedState = BEFORE_THE_LOG;
-  copiedBytes = 0;
   #keepCopy: (() => Promise<void>) | undefined;
 
   private constructor(store: LevelStateStore, clock: Clock) {
@@ -63,7 +60,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     const stored = await store.load();
     if (stored) {
       const records = withProgress(stored.records(), onLoaded);
-      machine.loadedBytes = await loadState(machine.#state, stored.header, records, clock);
+      await loadState(machine.#state, stored.header, records, clock);
       machine.#applied = stored.header.applied;
     }
     return machine;
@@ -76,6 +73,10 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   /** Do not cache the state, because installing a snapshot replaces it. */
   get state(): MetaState {
     return this.#state;
+  }
+
+  get stateBytes(): number {
+    return this.#state.versions.storedBytes;
   }
 
   /** The bytes that are applied but not yet written to the database. */
@@ -152,9 +153,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   }
 
   copyTo(copy: StateBackup): void {
-    this.#keepCopy = async () => {
-      this.copiedBytes = await copy.write(() => this.snapshot());
-    };
+    this.#keepCopy = () => copy.write(this.stateBytes, () => this.snapshot());
   }
 
   get keepCopy(): (() => Promise<void>) | undefined {
@@ -201,19 +200,15 @@ function position({ index, term }: LogPosition): LogPosition {
   return { index, term };
 }
 
-/** Returns the size of the records. */
 async function loadState(
   state: MetaState,
   header: StoredHeader,
   records: AsyncIterable<readonly StoredRecord[]>,
   clock: Clock,
-): Promise<number> {
-  let bytes = 0;
+): Promise<void> {
   state.loadHeader(header.state);
-  for await (const rows of loadingInto(state, records, clock))
-    for (const [key, record] of rows) bytes += key.length + record.length;
+  for await (const _rows of loadingInto(state, records, clock));
   finishLoading(state, header);
-  return bytes;
 }
 
 async function* withProgress(

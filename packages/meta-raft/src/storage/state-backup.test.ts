@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -29,7 +29,12 @@ it.each([
   const disk = new SimDisk(createPrng('copy'));
   await disk.makeDirectory('meta');
   const copy = new StateBackup('meta', 'metadata', { disk, logger: nullLogger });
-  expect(await copy.isMissing(machine.loadedBytes)).toBe(isNeeded);
-  await copy.write(() => machine.snapshot());
+  expect(await copy.isMissing(machine.stateBytes)).toBe(isNeeded);
+  const snapshot = jest.spyOn(machine, 'snapshot');
+  machine.copyTo(copy);
+  await machine.keepCopy?.();
+  expect(snapshot).toHaveBeenCalledTimes(isNeeded ? 1 : 0);
+  expect(await copy.isMissing(0)).toBe(!isNeeded);
+  await copy.write(0, () => machine.snapshot()); // the size may be an underestimate
   expect(await copy.isMissing(0)).toBe(!isNeeded);
 });

@@ -45,38 +45,28 @@ export class StateBackup {
     return this.#deps.disk.exists(stateCopyPath(this.#directory, this.#name));
   }
 
-  /** Replaces the copy, and resolves with the number of bytes that it read. Never rejects. */
-  async write(take: () => Promise<StateSnapshot>): Promise<number> {
+  /** Replaces the copy. `stateBytes` is a lower bound, which saves reading a state that is too large. Never rejects. */
+  async write(stateBytes: number, take: () => Promise<StateSnapshot>): Promise<void> {
     const { disk, logger } = this.#deps;
     const path = stateCopyPath(this.#directory, this.#name);
-    let bytes = 0;
     try {
-      const snapshot = await take();
-      try {
-        const chunks: Buffer[] = [];
-        for await (const chunk of snapshot.chunks()) {
-          chunks.push(chunk);
-          bytes += chunk.length;
-          if (bytes <= COPIED_BYTES_MAX) continue;
-          if (await this.#exists()) await disk.remove(path);
-          return bytes;
-        }
-        await this.#write(`${path}.tmp`, {
-          group: GROUP_IDS[this.#name],
-          bytes,
-          async *chunks() {
-            yield* chunks;
-          },
-        });
-        await disk.rename(`${path}.tmp`, path);
-        await disk.syncDirectory(this.#directory);
-      } finally {
-        await snapshot.release();
+      const chunks = stateBytes <= COPIED_BYTES_MAX ? await readIfSmall(await take()) : undefined;
+      if (chunks === undefined) {
+        if (await this.#exists()) await disk.remove(path);
+        return;
       }
+      await this.#write(`${path}.tmp`, {
+        group: GROUP_IDS[this.#name],
+        bytes: chunks.reduce((bytes, chunk) => bytes + chunk.length, 0),
+        async *chunks() {
+          yield* chunks;
+        },
+      });
+      await disk.rename(`${path}.tmp`, path);
+      await disk.syncDirectory(this.#directory);
     } catch (error) {
       logger.warn({ path }, `no copy of the metadata's state was written: ${errorMessage(error)}`);
     }
-    return bytes;
   }
 
   async #write(path: string, stream: Parameters<typeof encodeSnapshotFile>[0][number]): Promise<void> {
@@ -92,5 +82,21 @@ export class StateBackup {
     } finally {
       await file.close();
     }
+  }
+}
+
+/** Releases the snapshot. Resolves with undefined if it is too large for a copy. */
+async function readIfSmall(snapshot: StateSnapshot): Promise<Buffer[] | undefined> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of snapshot.chunks()) {
+      bytes += chunk.length;
+      if (bytes > COPIED_BYTES_MAX) return undefined;
+      chunks.push(chunk);
+    }
+    return chunks;
+  } finally {
+    await snapshot.release();
   }
 }
