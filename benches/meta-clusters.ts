@@ -1,15 +1,17 @@
-// Runs three members of the metadata service, or of etcd, behind one interface.
+// Runs the members of the metadata service, or of etcd, behind one interface.
 
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import { setFlags } from './brokers.js';
 import { CLUSTER_ACCESS, freePort, launch, poll, stop, waitForPort } from './processes.js';
 
-const MEMBERS = [0, 1, 2] as const;
 const IS_LEADER = /^(meta_raft_leading\{[^}]*\}|etcd_server_is_leader) 1$/m;
+
+/** The launcher of one of our servers, or etcd's program. */
+export type MetaProgram = { readonly launcher: string } | { readonly etcd: string };
 
 interface Member {
   readonly endpoint: string;
@@ -30,28 +32,32 @@ export class MetaCluster {
     this.#members = members;
   }
 
-  /** Starts etcd if its program is given, and the metadata service otherwise. */
-  static async start(name: string, etcd: string | undefined): Promise<MetaCluster> {
+  static async start(name: string, program: MetaProgram, size = 3): Promise<MetaCluster> {
     const directory = mkdtempSync(join(tmpdir(), 'meta-'));
     const ports: number[] = [];
-    while (ports.length < 2 * MEMBERS.length) ports.push(await freePort());
-    const cluster = etcd
-      ? new MetaCluster(name, etcdMembers(etcd, directory, ports))
-      : new MetaCluster(name, ourMembers(directory, ports), CLUSTER_ACCESS.secret);
-    await Promise.all(MEMBERS.map((member) => cluster.restart(member)));
+    while (ports.length < 2 * size) ports.push(await freePort());
+    const cluster =
+      'etcd' in program
+        ? new MetaCluster(name, etcdMembers(program.etcd, directory, ports))
+        : new MetaCluster(name, ourMembers(program.launcher, directory, ports), CLUSTER_ACCESS.secret);
+    await Promise.all(cluster.#members.map((_, member) => cluster.restart(member)));
     return cluster;
+  }
+
+  get processes(): readonly ChildProcess[] {
+    return this.#processes;
   }
 
   /** Returns the leader's endpoint first, so that no request is forwarded. */
   async endpoints(): Promise<string[]> {
-    const leader = await this.leader();
-    return [leader, ...MEMBERS.filter((member) => member !== leader)].map((member) => this.#member(member).endpoint);
+    const leader = this.#member(await this.leader());
+    return [leader, ...this.#members.filter((member) => member !== leader)].map(({ endpoint }) => endpoint);
   }
 
   async leader(): Promise<number> {
     let member = 0;
     await poll('a leader', async () => {
-      member = (member + 1) % MEMBERS.length;
+      member = (member + 1) % this.#members.length;
       const response = await fetch(this.#member(member).metrics, { signal: AbortSignal.timeout(1000) });
       return IS_LEADER.test(await response.text());
     });
@@ -89,29 +95,34 @@ export class MetaCluster {
   }
 }
 
-function ourMembers(directory: string, ports: readonly number[]): Member[] {
-  const peers = MEMBERS.map((id) => `meta.peers.${id + 1}=127.0.0.1:${ports[id]}`);
-  return MEMBERS.map((id) => {
+/** Each member has two ports: one in the first half of the list, and one in the second. */
+const idsFor = (ports: readonly number[]): number[] => Array.from({ length: ports.length / 2 }, (_, id) => id);
+
+function ourMembers(launcher: string, directory: string, ports: readonly number[]): Member[] {
+  const ids = idsFor(ports);
+  const peers = ids.map((id) => `meta.peers.${id + 1}=127.0.0.1:${ports[id]}`);
+  return ids.map((id) => {
     const endpoint = `127.0.0.1:${ports[id]}`;
-    const http = `127.0.0.1:${ports[id + 3]}`;
+    const http = `127.0.0.1:${ports[id + ids.length]}`;
     // Without TLS, like the etcd with which it is compared.
     const flags = setFlags([
+      'roles=["meta"]',
       `node_id=${id + 1}`,
       'grpc.tls.from_secret=false',
       `grpc.bind=${endpoint}`,
       `http.bind=${http}`,
       ...peers,
     ]);
-    const launcher = resolve('apps/meta-only/dist/bin/meta-only');
     const command = [launcher, 'start', '--data-path', join(directory, String(id)), ...flags];
     return { endpoint, metrics: `http://${http}/metrics`, command };
   });
 }
 
 function etcdMembers(program: string, directory: string, ports: readonly number[]): Member[] {
-  const peer = (id: number) => `http://127.0.0.1:${ports[id + 3]}`;
-  const all = MEMBERS.map((id) => `e${id}=${peer(id)}`).join(',');
-  return MEMBERS.map((id) => {
+  const ids = idsFor(ports);
+  const peer = (id: number) => `http://127.0.0.1:${ports[id + ids.length]}`;
+  const all = ids.map((id) => `e${id}=${peer(id)}`).join(',');
+  return ids.map((id) => {
     const endpoint = `127.0.0.1:${ports[id]}`;
     const client = `http://${endpoint}`;
     const settings = {

@@ -3,8 +3,9 @@
 // With `writeRetries: 'when-safe'` the client makes one unary gRPC call per request. By default it sends its requests
 // over one stream, which only our service supports.
 
+import { resolve } from 'node:path';
 import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
-import { MetaCluster } from './meta-clusters.js';
+import { MetaCluster, type MetaProgram } from './meta-clusters.js';
 import { findPeer } from './peers.js';
 import { elapsedMs, poll } from './processes.js';
 import { concurrently } from './raw-clients.js';
@@ -32,7 +33,11 @@ type Recorder = (row: keyof typeof ROWS, value: number) => void;
 export async function run({ quick, rounds }: BenchContext): Promise<Report> {
   const samples = new Samples(ROWS, rounds);
   const clusters = new Set<MetaCluster>();
-  for (const { name, program } of [{ name: OURS, program: undefined }, ...findPeer('etcd')])
+  const programs: (readonly [string, MetaProgram])[] = [
+    [OURS, { launcher: resolve('apps/meta-only/dist/bin/meta-only') }],
+    ...findPeer('etcd').map(({ name, program }) => [name, { etcd: program }] as const),
+  ];
+  for (const [name, program] of programs)
     await attempt(`${name}, startup`, async () => clusters.add(await MetaCluster.start(name, program)));
   const phase = async (
     name: string,

@@ -5,6 +5,7 @@ import type { BenchContext, Report } from './section.js';
 /** `--scenarios` selects among these names. */
 const SUBJECTS: Readonly<Record<string, () => Promise<{ run(context: BenchContext): Promise<Report> }>>> = {
   // An entry has the form `name: () => import('./operations/name.js')`.
+  metadata: () => import('./operations/metadata.js'),
 };
 
 export async function run(context: BenchContext): Promise<Report> {
