@@ -45,7 +45,7 @@ describe('the repair of a lost quorum', () => {
 
     const identity = await readFile(join(two.directory, 'meta.json'), 'utf8');
     const plan = await planRepair(repairOf(two), deps);
-    expect(plan).toMatchObject({ node: 2, role: 'voter', voters: [1, 2, 3], lost: [1, 3] });
+    expect(plan).toMatchObject({ nodeId: 2, role: 'voter', voters: [1, 2, 3], lost: [1, 3] });
     expect(plan.entry).toMatchObject({ index: plan.last.index + 1 });
     expect(plan.entry.term).toBeGreaterThan(plan.last.term - 1);
     expect(plan.revision).toBeLessThanOrEqual(revision);
