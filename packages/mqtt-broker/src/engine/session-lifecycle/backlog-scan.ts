@@ -153,11 +153,8 @@ export class BacklogScan {
   #filtersOf(topicName: string): FilterOffsets[] {
     const { index, shareDispatcher } = this.#deps;
     const filters = index.filtersOf(topicName).flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
-    for (const group of shareDispatcher.isCoordinator ? index.groupsMatching(topicName) : []) {
-      const backlog = shareDispatcher.backlogOf(group);
-      if (backlog.isDurable) filters.push(backlog.offlineOffsets);
-    }
-    return filters;
+    const shared = shareDispatcher.isCoordinator ? index.sharedFiltersOf(topicName) : [];
+    return [...filters, ...shared.flatMap(({ filter }) => shareDispatcher.offsetsOf(filter) ?? [])];
   }
 }
 

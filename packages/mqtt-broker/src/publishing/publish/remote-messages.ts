@@ -52,7 +52,7 @@ export class RemoteMessages {
       dispatcher.dispatchBy('log', message, match, { at: place });
     else dispatcher.onExpired(message);
     onDispatched(message, place);
-    if (match.groups.length > 0 || dispatcher.audience(match).kind === 'stream') return true;
+    if (match.shared.length > 0 || dispatcher.audience(match).kind === 'stream') return true;
     return match.receivers.some(({ session }) => session.openPort !== undefined);
   }
 }

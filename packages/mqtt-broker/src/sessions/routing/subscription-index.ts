@@ -2,7 +2,7 @@
 //
 //   - A session appears once in a result, however many of its filters match, with the highest QoS [MQTT-3.3.4-2] and
 //     all subscription identifiers [MQTT-3.3.4-4].
-//   - Shared subscriptions are separate. A result lists the groups, and each group picks a member.
+//   - Shared subscriptions are separate. A result lists the groups by filter, and each group picks a member.
 //   - Results are cached by topic name. A result stays the same object until a subscription that could match the topic
 //     changes, so callers may attach data to it (`attachment`).
 //   - The cache is bounded (match-cache.ts). An eviction costs only another match.
@@ -17,6 +17,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
 import { endOfLevel, hasWildcard } from '../../protocol/topic-filter.js';
 import { ConnectedSubscriberFlags } from './connected-subscriber-flags.js';
+import { FilterGroups } from './filter-groups.js';
 import { FilterSubscribers } from './filter-subscribers.js';
 import { MatchCache } from './match-cache.js';
 import { mergeReceivers, type Receiver } from './matched-subscriber.js';
@@ -32,7 +33,8 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   readonly topicName: string;
   /** The non-shared subscribers of each matching filter. */
   readonly subscribers: readonly FilterSubscribers<Session>[];
-  readonly groups: readonly SharedGroup<Member>[];
+  /** The share groups of each matching filter. */
+  readonly shared: readonly FilterGroups<Member>[];
   /** Caller-owned data, dropped with the result. */
   attachment: unknown = undefined;
   /** @internal The result's cache weight, in receivers. */
@@ -47,9 +49,9 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   constructor(topicName: string, found: Found<Session, Member>, stamp: MatchStamp) {
     this.topicName = topicName;
     this.subscribers = found.subscribers;
-    this.groups = found.groups;
+    this.shared = found.shared;
     this.#presence = found.presence;
-    this.weight = RESULT_WEIGHT + NAME_WEIGHT * (topicName.length >> 6) + found.groups.length;
+    this.weight = RESULT_WEIGHT + NAME_WEIGHT * (topicName.length >> 6) + found.shared.length;
     for (const { size } of found.subscribers) {
       assert(size > 0, 'an indexed filter must have a subscriber');
       this.weight += size;
@@ -58,7 +60,12 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   }
 
   get isEmpty(): boolean {
-    return this.subscribers.length === 0 && this.groups.length === 0;
+    return this.subscribers.length === 0 && this.shared.length === 0;
+  }
+
+  /** All matching share groups. The list is built on each call, and includes the parked ones. */
+  get groups(): readonly SharedGroup<Member>[] {
+    return this.shared.flatMap((groups) => groups.all());
   }
 
   /**
@@ -83,7 +90,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
 
 interface Found<Session extends Subscriber, Member extends ShareMember> {
   readonly subscribers: readonly FilterSubscribers<Session>[];
-  readonly groups: readonly SharedGroup<Member>[];
+  readonly shared: readonly FilterGroups<Member>[];
   readonly presence: ConnectedSubscriberFlags;
 }
 
@@ -116,8 +123,7 @@ const NO_SUBSCRIBERS: readonly never[] = [];
 /** The subscriptions of one broker, by filter. `Member` is the type of share group members. */
 export class SubscriptionIndex<Session extends Subscriber, Member extends ShareMember = Session> {
   readonly #plain = new TopicTrie<FilterSubscribers<Session>>();
-  /** Filter → group name → group. */
-  readonly #shared = new TopicTrie<Map<string, SharedGroup<Member>>>();
+  readonly #shared = new TopicTrie<FilterGroups<Member>>();
   readonly #strategyFor: SubscriptionIndexOptions['strategyFor'];
   readonly #cache: MatchCache<MatchResult<Session, Member>>;
   #generation = 0;
@@ -131,7 +137,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   sharedSize = 0;
   readonly #presence = new ConnectedSubscriberFlags();
   // Reused by every match.
-  readonly #foundShared: Map<string, SharedGroup<Member>>[] = [];
+  readonly #foundShared: FilterGroups<Member>[] = [];
 
   constructor(options: SubscriptionIndexOptions) {
     this.#strategyFor = options.strategyFor;
@@ -193,10 +199,11 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     name: { readonly group: string; readonly filter: string },
     subscription: SharedSubscription<Member>,
   ): 'added' | 'replaced' {
-    const groups = this.#shared.get(name.filter) ?? new Map<string, SharedGroup<Member>>();
-    const group = groups.get(name.group) ?? new SharedGroup(name, this.#strategyFor(name.group, name.filter));
+    const groups = this.#shared.get(name.filter) ?? new FilterGroups<Member>(name.filter);
     if (groups.size === 0) this.#shared.set(name.filter, groups);
-    groups.set(name.group, group);
+    const group =
+      groups.get(name.group) ?? groups.add(new SharedGroup(name, this.#strategyFor(name.group, name.filter)));
+    groups.unpark(group); // the member may be connected
     const outcome = group.set(subscription);
     if (outcome === 'added') {
       this.#subscriptions++;
@@ -228,6 +235,11 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return this.#shared.get(name.filter)?.get(name.group);
   }
 
+  /** Returns the share groups of exactly this filter. */
+  groupsWith(filter: string): FilterGroups<Member> | undefined {
+    return this.#shared.get(filter);
+  }
+
   /** Returns the share groups to which the member belongs. */
   groupsOf(member: Member): ReadonlySet<SharedGroup<Member>> | undefined {
     return this.#groupsOf.get(member);
@@ -244,7 +256,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     const own = this.#groupsOf.get(member);
     assert(own?.delete(group) === true, 'a member must be indexed under its group');
     if (own.size === 0) this.#groupsOf.delete(member);
-    if (group.members.length === 0) groups.delete(name.group);
+    if (group.members.length === 0) groups.delete(group);
     if (groups.size === 0) this.#shared.delete(name.filter);
     this.#subscriptions--;
     this.sharedSize--;
@@ -273,20 +285,17 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return result;
   }
 
-  /** Returns the share groups whose filter matches, without using the cache. */
-  groupsMatching(topicName: string): readonly SharedGroup<Member>[] {
+  /** Returns the share groups of each filter that matches the topic, without using the cache. */
+  sharedFiltersOf(topicName: string): readonly FilterGroups<Member>[] {
     assert(this.#foundShared.length === 0, 'matching must not be reentrant');
     this.#shared.collect(topicName, this.#foundShared);
-    const groups =
-      this.#foundShared.length === 0 ? NO_GROUPS : this.#foundShared.flatMap((byName) => Array.from(byName.values()));
-    this.#foundShared.length = 0;
-    return groups;
+    return this.#foundShared.length === 0 ? NO_GROUPS : this.#foundShared.splice(0);
   }
 
   #find(topicName: string): MatchResult<Session, Member> {
     const subscribers = this.filtersOf(topicName);
-    const groups = this.groupsMatching(topicName);
-    return new MatchResult(topicName, { subscribers, groups, presence: this.#presence }, this.#stamp(topicName));
+    const shared = this.sharedFiltersOf(topicName);
+    return new MatchResult(topicName, { subscribers, shared, presence: this.#presence }, this.#stamp(topicName));
   }
 
   #invalidate(filter: string): void {

@@ -20,14 +20,15 @@
 //   - A message that a member returns stays assigned, and is dispatched before new messages.
 //   - A shard that is not local (shard-state.ts) is *suspended*: this broker does not read it, and its cursor follows
 //     its recorded progress.
+//   - A parked group gets no message dispatched, so it is offline: it relies on `offlineOffsets`.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
-import { FilterOffsets } from '../../sessions/delivery/filter-offsets.js';
 import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
 import { type GroupMember, QUEUE_MEMBER } from '../../sessions/delivery/share-group-member.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../../sessions/delivery/subscriber-queue.js';
+import type { FilterGroups } from '../../sessions/routing/filter-groups.js';
 import type { SharedGroup } from '../../sessions/routing/shared-group.js';
 import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
 import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
@@ -44,6 +45,7 @@ import {
 import type { Reread } from '../jobs/group-message.js';
 import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
 import { isOpenIn, type ReturnedJob, type ShardProgress } from './delegation-frames.js';
+import type { GroupOffsets } from './group-offsets.js';
 import { GroupQueue, type GroupQueueDeps, type NodeQueueState } from './group-queue.js';
 import { AWAITING_EARLIER, assertShardTransition, LOCAL, type ShardState } from './shard-state.js';
 
@@ -62,6 +64,7 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly log: Omit<LogPositionsDeps, 'places'>;
   readonly reader: CachedPageReader;
   readonly offlineIndex: OfflineIndex;
+  readonly groupsWith: (filter: string) => FilterGroups<GroupMember> | undefined;
   /** Whether another broker may have to take over a group. If so, every group reads QoS 1 and 2 messages from the log. */
   readonly storesAll: boolean;
 }
@@ -97,23 +100,6 @@ interface GroupContents {
   readonly delegated: readonly number[];
 }
 
-/** Records the positions of the group's messages while all members are offline. */
-class GroupOffsets extends FilterOffsets {
-  readonly #backlog: ShareBacklog;
-
-  constructor(backlog: ShareBacklog) {
-    super();
-    this.#backlog = backlog;
-  }
-
-  lower(offsets: Map<number, number>): Iterable<void> {
-    if (this.#backlog.isEnded) return [];
-    for (const [shard, offset] of offsets)
-      offsets.set(shard, Math.min(offset, this.#backlog.offlineSince(shard) ?? offset));
-    return [];
-  }
-}
-
 export class ShareBacklog implements CursorOwner {
   readonly consumer: string;
   cursorState: CursorOwner['cursorState'] = 'kept';
@@ -144,9 +130,16 @@ export class ShareBacklog implements CursorOwner {
   isEnded = false;
   /** Set once this broker is the delegate of a declared queue. */
   returnJob: ((shard: number, job: ReturnedJob) => boolean) | undefined;
-  readonly offlineOffsets: FilterOffsets = new GroupOffsets(this);
+  /** Shared by the groups of the filter. */
+  readonly offlineOffsets: GroupOffsets<ShareBacklog>;
 
-  constructor(group: SharedGroup<GroupMember>, deps: ShareBacklogDeps, node: NodeState) {
+  constructor(
+    group: SharedGroup<GroupMember>,
+    offsets: GroupOffsets<ShareBacklog>,
+    deps: ShareBacklogDeps,
+    node: NodeState,
+  ) {
+    this.offlineOffsets = offsets;
     this.consumer = consumerOfGroup(deps.options.tenant, group);
     this.name = { group: group.group, filter: group.filter };
     this.shareName = shareName(group);
@@ -393,6 +386,11 @@ export class ShareBacklog implements CursorOwner {
   becomeVolatile(): void {
     assert(this.#role.kind === 'coordinator', 'the group must have a cursor');
     this.#role = { kind: 'volatile' };
+    this.unpark();
+  }
+
+  get isOffline(): boolean {
+    return this.#unreadOffsets?.isOffline === true;
   }
 
   /** If the group is offline, returns the offset from which it relies on the offline index. */
@@ -402,10 +400,34 @@ export class ShareBacklog implements CursorOwner {
 
   /** Takes the group online if a member is connected. Returns whether the group is online. */
   tryGoOnline(): boolean {
-    if (this.#unreadOffsets?.isOffline !== true) return true;
-    if (!this.group.members.some(({ session }) => session.isConnected)) return false;
-    this.#unreadOffsets.arrive();
+    if (!this.isOffline) return true;
+    if (!this.hasConnectedMember) return false;
+    this.#goOnline();
     return true;
+  }
+
+  #goOnline(): void {
+    this.#unreadOffsets?.arrive();
+    this.unpark();
+  }
+
+  get hasConnectedMember(): boolean {
+    return this.group.members.some(({ session }) => session.isConnected);
+  }
+
+  /** Takes a group with a cursor offline and parks it, unless a member is connected or a shard is suspended. */
+  tryPark(): void {
+    const role = this.#role;
+    if (role.kind !== 'coordinator' || this.#suspended.size > 0 || this.hasConnectedMember) return;
+    // It would go offline below its start, and so receive messages from before its first subscription.
+    if (role.since.some((start, shard) => start > this.#deps.log.endOf(shard))) return;
+    role.unreadOffsets.leave();
+    this.#deps.groupsWith(this.name.filter)?.park(this.group);
+  }
+
+  /** Lets the dispatcher visit the group again. That is always safe, even if the group stays offline. */
+  unpark(): void {
+    this.#deps.groupsWith(this.name.filter)?.unpark(this.group);
   }
 
   /** Returns whether the group is caught up on the shard. If not, its messages are read from the log later. */
@@ -551,7 +573,7 @@ export class ShareBacklog implements CursorOwner {
   contents(): GroupContents {
     const unread = this.#unsettledRanges();
     const delegated: number[] = [];
-    const hasConnectedMember = this.group.members.some(({ session }) => session.isConnected);
+    const { hasConnectedMember } = this;
     for (const [shard, { state, progress }] of this.#suspended) {
       if (state.kind === 'delegated') delegated.push(shard);
       // A delegate that was caught up has probably delivered the messages since its report.
@@ -587,6 +609,7 @@ export class ShareBacklog implements CursorOwner {
   end(): void {
     if (this.isEnded) return;
     this.isEnded = true;
+    this.#goOnline(); // the offline index no longer keeps its offsets, from which the final cursors are computed
     this.reader?.cancelRetry();
     this.memoryQueue.clear();
     this.queue.close();

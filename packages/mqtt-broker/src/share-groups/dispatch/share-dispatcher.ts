@@ -1,6 +1,7 @@
 // Dispatches the messages of shared subscriptions. A message goes to its group's queue (group-queue.ts), which assigns
 // it to a member. If the queue refuses it, it waits in the group's backlog until a member has capacity.
 
+import { assert } from '@robustmq/stdx/assert';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { type DeadLetterWriter, type GroupAssignment, NO_OWNER } from '../../sessions/delivery/delivery-interfaces.js';
@@ -8,6 +9,7 @@ import { checkExpiry } from '../../sessions/delivery/message-expiry.js';
 import { PacedWakeups } from '../../sessions/delivery/paced-wakeups.js';
 import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';
+import type { FilterGroups } from '../../sessions/routing/filter-groups.js';
 import type { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
 import type { ShareStrategy } from '../../sessions/routing/share-strategy.js';
 import type { SharedGroup } from '../../sessions/routing/shared-group.js';
@@ -16,6 +18,7 @@ import { ShardReader } from '../../storage/log/shard-reader.js';
 import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
 import { describeFailure } from '../jobs/delivery-failures.js';
 import type { GroupName } from '../jobs/share-groups.js';
+import { GroupOffsets } from './group-offsets.js';
 import { type NodeQueueState, nodeLimitsOf } from './group-queue.js';
 import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './share-backlog.js';
 
@@ -28,6 +31,9 @@ export interface ShareDispatcherDeps extends ShareBacklogDeps {
   readonly groupsMatching: (topicName: string) => readonly SharedGroup<GroupMember>[];
 }
 
+/** Maximum number of parked groups identified in the drop events of one QoS 0 message. The rest are only counted. */
+const DROPS_NAMED_MAX = 8;
+
 export class ShareDispatcher {
   readonly #deps: ShareDispatcherDeps;
   readonly #qos0Log: RateLimitedLog;
@@ -37,6 +43,8 @@ export class ShareDispatcher {
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
   /** Saves building a key for each message. */
   readonly #byGroup = new Map<SharedGroup<GroupMember>, ShareBacklog>();
+  /** By filter, for as long as it has a backlog. */
+  readonly #offsets = new Map<string, GroupOffsets<ShareBacklog>>();
   /** Whether this broker is the group coordinator. */
   isCoordinator = true;
   readonly storesAll: boolean;
@@ -81,7 +89,7 @@ export class ShareDispatcher {
   backlogOf(group: SharedGroup<GroupMember>): ShareBacklog {
     const known = this.#byGroup.get(group);
     if (known !== undefined) return known;
-    const backlog = this.find(group) ?? new ShareBacklog(group, this.#deps, this.#node);
+    const backlog = this.find(group) ?? this.#createBacklog(group);
     if (this.#working.delete(backlog.group)) this.#working.set(group, backlog);
     this.#byGroup.delete(backlog.group);
     backlog.group = group;
@@ -89,6 +97,19 @@ export class ShareDispatcher {
     this.#byGroup.set(group, backlog);
     this.#configure(backlog);
     return backlog;
+  }
+
+  #createBacklog(group: SharedGroup<GroupMember>): ShareBacklog {
+    const offsets = this.#offsets.get(group.filter) ?? new GroupOffsets<ShareBacklog>();
+    const backlog = new ShareBacklog(group, offsets, this.#deps, this.#node);
+    offsets.readers.add(backlog);
+    this.#offsets.set(group.filter, offsets);
+    return backlog;
+  }
+
+  /** Returns the offsets of the messages queued for the filter's offline groups. */
+  offsetsOf(filter: string): GroupOffsets<ShareBacklog> | undefined {
+    return this.#offsets.get(filter);
   }
 
   #configure({ group, queue }: ShareBacklog): void {
@@ -111,7 +132,18 @@ export class ShareDispatcher {
     this.#working.delete(backlog.group);
     backlog.end();
     this.#byGroup.delete(backlog.group);
+    const { readers } = backlog.offlineOffsets;
+    readers.delete(backlog);
+    if (readers.size === 0) this.#offsets.delete(name.filter);
     return backlog;
+  }
+
+  /**
+   * Parks the groups that have no connected member. Call periodically, and never during a dispatch. A declared queue
+   * stays active, because it counts and logs its own dropped messages.
+   */
+  parkOfflineGroups(): void {
+    for (const backlog of this.#backlogs.values()) if (!this.#deps.policies.isQueue(backlog.name)) backlog.tryPark();
   }
 
   canResend(name: GroupName): boolean {
@@ -138,14 +170,46 @@ export class ShareDispatcher {
   }
 
   /** Dispatches a stored message to the groups whose coordinator has delegated its shard to this broker. */
-  dispatchDelegated(message: OutgoingMessage, groups: Iterable<SharedGroup<GroupMember>>, at: StoredAt): void {
+  dispatchDelegated(message: OutgoingMessage, shared: readonly FilterGroups<GroupMember>[], at: StoredAt): void {
     if (this.isCoordinator || message.qos === 0 || this.#byGroup.size === 0) return;
-    for (const group of groups) {
-      const backlog = this.#byGroup.get(group);
-      if (backlog?.isDelegate && backlog.isDelegatedHere(at.shard)) this.dispatch(message, group, at);
-    }
+    for (const { filter } of shared)
+      for (const backlog of this.#offsets.get(filter)?.readers ?? [])
+        if (backlog.isDelegatedHere(at.shard)) this.dispatch(message, backlog.group, at);
   }
 
+  /** Handles a message once for all offline groups of a filter. Returns the groups that need a call of dispatch(). */
+  beginDispatch(
+    message: OutgoingMessage,
+    groups: FilterGroups<GroupMember>,
+    at: StoredAt | undefined,
+  ): readonly SharedGroup<GroupMember>[] {
+    const { active, parked } = groups;
+    if (message.qos === 0) {
+      if (at === undefined && parked.size > 0) this.#dropForParked(parked, message.topicName);
+      return active;
+    }
+    if (at === undefined) return parked.size > 0 ? groups.all() : active; // each group queues it in memory
+    // Groups go online before the position is recorded, so that those that are caught up get the message directly.
+    let hasOffline = parked.size > 0;
+    for (const group of active) if (!this.backlogOf(group).tryGoOnline()) hasOffline = true;
+    if (!hasOffline) return active;
+    const offsets = this.#offsets.get(groups.filter);
+    assert(offsets !== undefined, 'an offline group must have a backlog');
+    this.#deps.offlineIndex.record([offsets], at);
+    return active;
+  }
+
+  #dropForParked(parked: ReadonlySet<GroupName>, topic: string): void {
+    const { stats } = this.#deps;
+    let named = 0;
+    for (const group of parked) {
+      stats.drop('congested', { client: shareName(group), topic });
+      if (++named === DROPS_NAMED_MAX) break;
+    }
+    if (parked.size > named) stats.drop('congested', { topic }, parked.size - named);
+  }
+
+  /** Dispatches a message to a group that beginDispatch() has returned, or that is online. */
   dispatch(message: OutgoingMessage, group: SharedGroup<GroupMember>, at: StoredAt | undefined): void {
     const backlog = this.backlogOf(group);
     // Skip the message while the group's cursor is being loaded. The cursor is at or before this message, so the group
@@ -170,7 +234,7 @@ export class ShareDispatcher {
     const { stats, policies } = this.#deps;
     const backlog = this.find(name);
     const dropped = { client: shareName(name), topic };
-    if (backlog?.group.members.some(({ session }) => session.isConnected)) stats.onCongested(undefined, dropped);
+    if (backlog?.hasConnectedMember) stats.onCongested(undefined, dropped);
     else stats.drop('congested', dropped); // not a limit: QoS 0 is not queued for offline members
     if (!policies.isQueue(name)) return;
     if (backlog !== undefined) backlog.queue.droppedAtQoS0++;
@@ -191,8 +255,7 @@ export class ShareDispatcher {
     const isHere = backlog.tryGoOnline();
     if (isHere && backlog.isLive(at.shard)) return true;
     if (message.qos === 0) return false;
-    if (isHere) backlog.markUnread(at);
-    else this.#deps.offlineIndex.record([backlog.offlineOffsets], at);
+    if (isHere) backlog.markUnread(at); // otherwise beginDispatch() has recorded it
     this.#working.set(backlog.group, backlog);
     return false;
   }
@@ -221,7 +284,13 @@ export class ShareDispatcher {
 
   /** Called when the member has connected or disconnected, or its permissions have changed. */
   onMemberChanged(member: GroupMember): void {
-    for (const group of this.#deps.groupsOf(member) ?? []) this.#byGroup.get(group)?.queue.onMembersChanged();
+    for (const group of this.#deps.groupsOf(member) ?? []) {
+      const backlog = this.#byGroup.get(group);
+      backlog?.queue.onMembersChanged();
+      if (backlog?.isOffline !== true || !member.isConnected) continue;
+      backlog.unpark();
+      if (backlog.hasWork) this.#working.set(group, backlog); // a parked group does not notice its messages
+    }
   }
 
   /** Continues to dispatch a suspended shard, if that is possible yet. */
