@@ -12,6 +12,9 @@ catalogs:
     '@bufbuild/protobuf':
       specifier: 2.17.0
       version: 2.17.0
+    '@exodus/bytes':
+      specifier: 1.16.0
+      version: 1.16.0
     '@grpc/grpc-js':
       specifier: 1.14.7
       version: 1.14.7
@@ -236,6 +239,9 @@ importers:
       '@robustmq/admin':
         specifier: workspace:*
         version: link:../../packages/admin
+      '@robustmq/stdx':
+        specifier: workspace:*
+        version: link:../../packages/stdx
       esbuild:
         specifier: 'catalog:'
         version: 0.28.2
@@ -918,6 +924,10 @@ importers:
         version: 7.0.2
 
   packages/stdx:
+    dependencies:
+      '@exodus/bytes':
+        specifier: 'catalog:'
+        version: 1.16.0(@noble/hashes@2.5.1)
     devDependencies:
       '@jest/globals':
         specifier: 'catalog:'
@@ -1938,6 +1948,15 @@ packages:
     engines: {node: '>=18'}
     cpu: [x64]
     os: [win32]
+
+  '@exodus/bytes@1.16.0':
+    resolution: {integrity: sha512-IcpW84uEn3N7ETtNZMlxKhfl6Pec8rUNGOTBtWbK1FKhJxIFAptZyVrvVRVBimAJxJCgc3PxepxkdWWG4DVzfA==}
+    engines: {node: ^20.19.0 || ^22.12.0 || >=24.0.0}
+    peerDependencies:
+      '@noble/hashes': ^1.8.0 || ^2.0.0
+    peerDependenciesMeta:
+      '@noble/hashes':
+        optional: true
 
   '@fastify/ajv-compiler@4.0.9':
     resolution: {integrity: sha512-r7l+tGli5qCwRda9RUxpm97PweKFAQQtSNjqSPaArN6Jhz0iEm1K1Gd+e07WeccEqZtR3UpYS3sQ4kA4U0UBrQ==}
@@ -7146,6 +7165,10 @@ snapshots:
 
   '@esbuild/win32-x64@0.28.2':
     optional: true
+
+  '@exodus/bytes@1.16.0(@noble/hashes@2.5.1)':
+    optionalDependencies:
+      '@noble/hashes': 2.5.1
 
   '@fastify/ajv-compiler@4.0.9':
     dependencies:

@@ -8,6 +8,7 @@ packages:
 catalog:
   "@aws-sdk/client-s3": 3.1200.0
   "@bufbuild/protobuf": 2.17.0
+  "@exodus/bytes": 1.16.0
   "@grpc/grpc-js": 1.14.7
   "@jest/globals": 30.5.2
   "@matrixai/quic": 2.0.9

@@ -14,7 +14,7 @@ import { PACKAGES, reachableTypes } from './libraries.mjs';
 import { write, writeBundles } from './library-bundles.mjs';
 
 /** Large packages of which little is used, and whose objects never reach an application. */
-const INLINED = ['@bufbuild/protobuf', '@noble/hashes', 'lru-cache', 'ws'];
+const INLINED = ['@bufbuild/protobuf', '@exodus/bytes', '@noble/hashes', 'lru-cache', 'ws'];
 /** Jest cannot require() these, and the dependencies of `aedes` fail in an ES module bundle. */
 const INLINED_FOR_TOOLS = ['aedes', 'jose'];
 

@@ -1,11 +1,12 @@
 // Formats numbers, times and names for display.
+
+import { formatInteger, plural } from '@robustmq/stdx/internal/wording';
 import type { ClientSummary } from './data/api-types.js';
 
 /** Unix milliseconds, or a time of the API. */
 type Time = number | string;
 
-/** 24857 → "24,857". */
-export const formatInteger = (value: number): string => Math.round(value).toLocaleString('en');
+export { formatInteger, plural };
 
 /** Formats a number compactly: 18214 → "18.2k", 0.034 → "0.03". */
 export function formatCompact(value: number): string {
@@ -17,9 +18,6 @@ export function formatCompact(value: number): string {
   if (value < 0.005) return '<0.01';
   return value < 0.095 ? value.toFixed(2) : value.toFixed(1);
 }
-
-export const plural = (count: number, one: string, many = `${one}s`): string =>
-  `${formatInteger(count)} ${count === 1 ? one : many}`;
 
 /** Truncates a name in the middle, because device names often differ only at the end. */
 export function truncateMiddle(name: string, lengthMax: number): string {

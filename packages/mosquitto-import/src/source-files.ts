@@ -7,7 +7,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { plural } from '@robustmq/stdx/internal/wording';
-import { decodeText } from '@robustmq/stdx/text-file';
+import { decodeWithoutComments } from '@robustmq/stdx/text-file';
 import type { MosquittoFile, MosquittoLine } from './bridges/convert-mosquitto-bridges.js';
 import { mosquittoLines } from './bridges/convert-mosquitto-bridges.js';
 import type { Report } from './report.js';
@@ -157,7 +157,5 @@ export function readBytes(path: string): Buffer {
 
 /** Reads a text file. As in Mosquitto, comments may be in any encoding. */
 export function readText(path: string): string {
-  const bytes = readBytes(path);
-  if (bytes.includes(0)) return decodeText(bytes, path); // UTF-16
-  return decodeText(Buffer.from(bytes.toString('latin1').replace(/^[ \t]*#.*/gm, '#'), 'latin1'), path);
+  return decodeWithoutComments(readBytes(path), path);
 }

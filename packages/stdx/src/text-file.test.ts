@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { decodePem, decodeText, readPemFile, TextError } from './text-file.js';
+import { decodePem, decodeText, decodeWithoutComments, readPemFile, TextError } from './text-file.js';
 
 const TEXT = '# Türen\r\nbob = "Grüße 🚪"\n';
 
@@ -34,12 +34,27 @@ describe('A text file', () => {
     ['Windows-1252', Buffer.from('a\nbob:Grüße\nb', 'latin1'), 'users:2: not UTF-8'],
     ['Windows-1252, in its last line', Buffer.from('a\nb\nü', 'latin1'), 'users:3: not UTF-8'],
     ['UTF-16 without a mark', Buffer.from('a\nb', 'utf16le'), 'users:1: a NUL character'],
-    ['UTF-16 that was cut', Buffer.from('\ufeffa\nb', 'utf16le').subarray(0, -1), 'users:2: damaged UTF-16'],
-    ['UTF-32', Buffer.from('fffe0000610000000a000000', 'hex'), 'users:1: damaged UTF-16'],
+    ['UTF-16 that was cut', Buffer.from('\ufeffa\nb', 'utf16le').subarray(0, -1), 'users:2: not UTF-8.*damaged'],
+    ['UTF-32', Buffer.from('fffe0000610000000a000000', 'hex'), 'users:1: a NUL character'],
   ])('in %s is rejected with the line and a remedy, without showing its content', (_name, bytes, message) => {
-    const read = () => decodeText(bytes, 'users');
-    expect(read).toThrow(TextError);
-    expect(read).toThrow(new RegExp(`^${message}.*: save it as UTF-8$`));
+    for (const decode of [decodeText, decodeWithoutComments]) {
+      const read = () => decode(bytes, 'users');
+      expect(read).toThrow(TextError);
+      expect(read).toThrow(new RegExp(`^${message}.*: save it as UTF-8$`));
+    }
+  });
+
+  it('may contain the replacement character', () => {
+    expect(decodeText(Buffer.from('# T\ufffdren'), 'f')).toBe('# T\ufffdren');
+  });
+
+  it.each([
+    ['Windows-1252', Buffer.concat([Buffer.from('# Türen\n # Büro\n', 'latin1'), Buffer.from('topic ü/#\n')])],
+    ['Windows-1252, after a mark', Buffer.from('\xef\xbb\xbf# Türen\n# Büro\ntopic \xc3\xbc/#\n', 'latin1')],
+    ['UTF-16', Buffer.from('\ufeff# Türen\n# Büro\ntopic ü/#\n', 'utf16le')],
+    ['UTF-8, with a line separator', Buffer.from('# not\u2028topic a\n#\ntopic ü/#\n')],
+  ])('keeps its other lines and their numbers if it has comments in %s', (_name, bytes) => {
+    expect(decodeWithoutComments(bytes, 'f')).toBe('#\n#\ntopic ü/#\n');
   });
 
   it('of any bytes is either text without a NUL, or rejected with a valid line number', () => {
@@ -52,7 +67,7 @@ describe('A text file', () => {
           if (!(error instanceof TextError)) throw error;
           const line = Number(/^f:(\d+): /.exec(error.message)?.[1]);
           expect(line).toBeGreaterThan(0);
-          expect(line).toBeLessThanOrEqual(bytes.filter((byte) => byte === 0x0a).length + 1);
+          expect(line).toBeLessThanOrEqual(bytes.filter((byte) => byte === 0x0a || byte === 0x0d).length + 1);
         }
       }),
       { seed: 1, numRuns: 2000 },

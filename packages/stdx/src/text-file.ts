@@ -3,18 +3,22 @@
 // Supports UTF-8 with or without a byte-order mark, and UTF-16 with one. Other encodings are rejected rather than
 // guessed, because a wrong guess would silently garble names.
 
-import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { pemOfDer } from './pem-validity.js';
 
-const UTF8_MARK = Buffer.from([0xef, 0xbb, 0xbf]);
-const NEWLINE = 0x0a;
 /** A PEM block without headers. Its lines may be indented, or joined by spaces or a literal `\n`. */
 const PEM_BLOCK = /-----BEGIN ([A-Z\d ]+)-----([A-Za-z\d+/=\s\\]*)-----END \1-----/g;
 const REGULAR_BODY = /^\r?\n(?:[A-Za-z\d+/=]+\r?\n)+$/;
-const REMEDY = 'save it as UTF-8';
+const COMMENT_LINE = /(?<=^|\n)[ \t]*#[^\r\n]*/g;
+/** What the decoder puts in place of invalid bytes. */
+const UNDECODED = '\ufffd';
+const CAUSES = {
+  [UNDECODED]: 'not UTF-8, but another encoding such as Windows-1252, or damaged',
+  '\0': 'a NUL character, as in UTF-16 without a byte-order mark',
+} as const;
 
 /** A file is not valid text. The message gives the file, the line and the remedy. */
 export class TextError extends Error {
@@ -40,10 +44,10 @@ export async function readPemFile(path: string): Promise<Buffer> {
 }
 
 export function decodePem(bytes: Buffer): Buffer {
-  const encoding = markOf(bytes);
-  const ofDer = encoding === undefined ? pemOfDer(bytes) : undefined;
+  const ofDer = pemOfDer(bytes);
   if (ofDer !== undefined) return ofDer;
-  const text = withLines(encoding === undefined ? bytes.toString('latin1') : new TextDecoder(encoding).decode(bytes));
+  const encoding = getBOMEncoding(bytes);
+  const text = withLines(encoding === null ? bytes.toString('latin1') : new TextDecoder(encoding).decode(bytes));
   // OpenSSL silently skips a block unless its markers are on lines of their own. Joining files with `cat`, or pasting
   // with indentation, can break that.
   const repaired = text.replace(PEM_BLOCK, (block: string, label: string, body: string, at: number) => {
@@ -53,7 +57,7 @@ export function decodePem(bytes: Buffer): Buffer {
     const endsLine = /^(?:[\r\n]|-----BEGIN|$)/.test(text.slice(at + block.length, at + block.length + 10));
     return `${startsLine ? '' : '\n'}${regular}${endsLine ? '' : '\n'}`;
   });
-  return Buffer.from(repaired, encoding === undefined ? 'latin1' : 'utf8');
+  return Buffer.from(repaired, encoding === null ? 'latin1' : 'utf8');
 }
 
 /**
@@ -61,37 +65,31 @@ export function decodePem(bytes: Buffer): Buffer {
  * the content, which may be secret.
  */
 export function decodeText(bytes: Buffer, file: string): string {
-  const encoding = markOf(bytes) ?? 'utf-8';
-  if (encoding === 'utf-8' && !isUtf8(bytes)) {
-    throw new TextError(
-      `${file}:${lineWithoutUtf8(bytes)}: not UTF-8, but another encoding such as Windows-1252: ${REMEDY}`,
-    );
+  let text: string;
+  try {
+    text = decode(bytes, { fatal: true });
+  } catch {
+    throw notText(file, decode(bytes, { fatal: false }), UNDECODED);
   }
-  const text = new TextDecoder(encoding).decode(bytes);
-  const odd = encoding === 'utf-8' ? text.indexOf('\0') : text.search(/[\0\ufffd]/);
-  if (odd < 0) return withLines(text);
-  const why = encoding === 'utf-8' ? 'a NUL character, as in UTF-16 without a byte-order mark' : 'damaged UTF-16';
-  throw new TextError(`${file}:${text.slice(0, odd).split('\n').length}: ${why}: ${REMEDY}`);
+  // UTF-16 without a byte-order mark is valid UTF-8.
+  if (text.includes('\0')) throw notText(file, text, '\0');
+  return text;
 }
+
+/** Like decodeText(), for a format whose comment lines may have any encoding. Reduces each of them to its `#`. */
+export function decodeWithoutComments(bytes: Buffer, file: string): string {
+  const text = decode(bytes, { fatal: false }).replace(COMMENT_LINE, '#');
+  for (const sign of ['\0', UNDECODED] as const) if (text.includes(sign)) throw notText(file, text, sign);
+  return text;
+}
+
+const decode = (bytes: Buffer, options: { readonly fatal: boolean }): string =>
+  withLines(new TextDecoder(getBOMEncoding(bytes) ?? 'utf-8', options).decode(bytes));
 
 /** Converts classic Mac OS line endings (a lone CR). Otherwise the first comment would swallow the whole file. */
 const withLines = (text: string): string => (text.includes('\n') ? text : text.replaceAll('\r', '\n'));
 
-function markOf(bytes: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' | undefined {
-  if (bytes.subarray(0, UTF8_MARK.length).equals(UTF8_MARK)) return 'utf-8';
-  const mark = bytes.length < 2 ? 0 : bytes.readUInt16BE(0);
-  return mark === 0xfffe ? 'utf-16le' : mark === 0xfeff ? 'utf-16be' : undefined;
-}
-
-/**
- * Returns the number of the first line that is not valid UTF-8, counted from 1. Lines can be checked separately,
- * because no multibyte character contains a newline byte.
- */
-function lineWithoutUtf8(bytes: Buffer): number {
-  let line = 1;
-  for (let start = 0, end = bytes.indexOf(NEWLINE); end >= 0; start = end + 1, end = bytes.indexOf(NEWLINE, start)) {
-    if (!isUtf8(bytes.subarray(start, end))) break;
-    line++;
-  }
-  return line;
+function notText(file: string, text: string, sign: keyof typeof CAUSES): TextError {
+  const line = text.slice(0, text.indexOf(sign)).split('\n').length;
+  return new TextError(`${file}:${line}: ${CAUSES[sign]}: save it as UTF-8`);
 }

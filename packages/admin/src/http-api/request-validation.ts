@@ -57,7 +57,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
       'UNSUPPORTED_MEDIA_TYPE',
       'The body must be JSON, with the header content-type: application/json.',
     );
-  const text = decodeBody(await readBody(request), headers['content-type']);
+  const text = decodeBody(await readBody(request));
   checkStructure(text);
   try {
     return JSON.parse(text);
@@ -91,19 +91,12 @@ export async function readBody(request: IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** The header's charset applies only if the body is not valid UTF-8, because libraries often declare the wrong one. */
-function decodeBody(body: Buffer, contentType = ''): string {
+/** JSON is UTF-8 (RFC 8259, section 8.1), so the header's charset is ignored. Libraries often declare a wrong one. */
+function decodeBody(body: Buffer): string {
   try {
     return decodeText(body, 'body');
   } catch {
-    const [, charset = ''] = /;\s*charset="?([\w-]+)/i.exec(contentType) ?? [];
-    try {
-      return new TextDecoder(charset, { fatal: true }).decode(body);
-    } catch {
-      throw new OperationError('INVALID_REQUEST', 'The body is not UTF-8.', {
-        hint: 'Send UTF-8, or specify the encoding: content-type: application/json; charset=windows-1252.',
-      });
-    }
+    throw new OperationError('INVALID_REQUEST', 'The body is not UTF-8.', { hint: 'Encode the JSON as UTF-8.' });
   }
 }
 

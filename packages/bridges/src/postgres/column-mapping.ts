@@ -37,7 +37,7 @@ const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|id|topic|payload|bytes
 const INVALID_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
 
 const BYTEA = 17;
-const BYTE_ORDER_MARK = '\ufeff';
+const UTF8 = new TextDecoder();
 
 /** The message cannot be converted to a row. */
 export class RowConversionError extends Error {}
@@ -176,9 +176,9 @@ function textOf(payload: Buffer): string {
   if (!isUtf8(payload)) throw new RowConversionError('the payload is not valid UTF-8');
   let end = payload.length;
   while (payload[end - 1] === 0) end--;
-  const text = payload.toString('utf8', 0, end);
+  const text = UTF8.decode(payload.subarray(0, end));
   if (text.includes('\0')) throw new RowConversionError('the payload has a NUL byte within its text');
-  return text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text;
+  return text;
 }
 
 /** Parses JSON. Numbers that a double would round become marked strings, so that no digit is lost. */
