@@ -1,6 +1,6 @@
 import { poll } from './processes.js';
 
-/** Rejects if a node keeps a direct link to a peer, which is not the default. Releases up to 0.8.0 report no link. */
+/** Rejects if a node keeps a direct link to a peer, which is not the default. */
 export function expectGrpcLinks(httpPort: number): Promise<void> {
   return poll(
     'gRPC links between the brokers',

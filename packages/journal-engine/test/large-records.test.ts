@@ -52,7 +52,7 @@ it('a read that one record fills does not load the next record', async () => {
   await journal.close();
 });
 
-/** Delays each large record by TRANSFER_MS. Only one node reports progress meanwhile: 0.9.0 reports none. */
+/** Delays each large record by TRANSFER_MS. Only one node reports progress meanwhile. */
 function slowDownLargeRecords({ network, world }: SimulatedNodes, { reportingNode }: { reportingNode: number }) {
   const transportOf = network.transport.bind(network);
   network.transport = (host) => {

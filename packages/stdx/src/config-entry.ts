@@ -6,8 +6,8 @@
 //   - A quoted topic is used verbatim. Access rules quote with "…" or '…'.
 //   - In other entries, quotes can be part of a topic, because existing configurations must keep their meaning. There,
 //     `"a b"` is a topic of five characters. Quotes therefore delimit a topic only if the line is otherwise invalid, as
-//     with `"a b/#"`. The form `#"a b"`, with JSON escapes, is always a quoted topic. Versions without quoting reject
-//     that form instead of misreading it.
+//     with `"a b/#"`. The form `#"a b"`, with JSON escapes, is always a quoted topic. It is no valid topic or filter,
+//     so it changes the meaning of no entry.
 
 import { oddCharacterIn } from './lookalike-characters.js';
 

@@ -34,7 +34,7 @@ export async function startKeyedJobs(urls: readonly string[]): Promise<KeyedJobs
     await worker.work('billing', 'orders/#', ({ topicName, payload }) => {
       const [previous, number] = [highest.get(topicName) ?? 0, Number(String(payload))];
       if (number > previous + 1) outOfOrder.push(`${topicName}: ${number} after ${previous}`);
-      highest.set(topicName, Math.max(previous, number)); // 0.8.0 may repeat a job without its successors
+      highest.set(topicName, Math.max(previous, number)); // a repeated job is not out of order
     });
   }
 
@@ -44,7 +44,7 @@ export async function startKeyedJobs(urls: readonly string[]): Promise<KeyedJobs
     for (; !isEnding; rounds++) {
       for (let i = 0; i < JOBS_PER_ROUND; i++) {
         const payload = String(++published);
-        // A pending call rejects when a broker of 0.8.0 stops.
+        // A pending call may reject when its broker stops.
         const publish = (topicName: string) => eventually(() => producer.publish({ topicName, payload, qos: 1 }));
         await Promise.all(KEYS.map(publish));
       }

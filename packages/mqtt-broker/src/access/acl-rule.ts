@@ -61,7 +61,7 @@ export function parseAclRule(line: string): AclRule {
 }
 
 /**
- * Parses a rule from the configuration. Rejects the rule only if all earlier releases rejected it too. Errors:
+ * Parses a rule from the configuration. An ambiguous rule gets a warning, and stays in effect. Errors:
  * INVALID_OPTION.
  */
 export function parseConfiguredRule(line: string): AclRule {

@@ -5,7 +5,7 @@ import type { ListenerAuth } from '../network/transport/listener-options.js';
 import { MqttError } from '../protocol/errors.js';
 import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
 
-/** Warns about users whose passwords are never checked. This is not an error, because earlier versions accepted it. */
+/** Warns about users whose passwords are never checked. This is not an error, so that existing configurations still start. */
 export function warnOfUncheckedUsers({ order, users = {}, passwordFile }: AuthOptions, logger: Logger): void {
   const hasUsers = Object.keys(users).length > 0 || passwordFile !== undefined;
   if (hasUsers && order !== undefined && !order.includes('password'))

@@ -159,8 +159,8 @@ async function openUsers({ users = {}, passwordFile }: AuthOptions, deps: LoginD
 }
 
 /**
- * Caps `timeoutMs` at `timeoutMsMax`. A larger value causes a warning, not an error, because earlier versions accepted
- * it.
+ * Caps `timeoutMs` at `timeoutMsMax`. A larger value causes a warning, not an error, so that existing
+ * configurations still start.
  */
 function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   http: Http,

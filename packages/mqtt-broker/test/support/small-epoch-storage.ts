@@ -1,4 +1,4 @@
-// Storage that, like a journal node of version 0.1.0, rejects a producer epoch wider than 32 bits.
+// Storage that rejects a producer epoch wider than 32 bits.
 
 import {
   type AppendOptions,

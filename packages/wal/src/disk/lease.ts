@@ -182,7 +182,7 @@ async function advance(lock: LeasedLock): Promise<boolean> {
   if (!isRenamed && !(await isFound(fs.promises.lstat(counterFile(lock, 1))))) return false;
   lock.counter++;
   if (!isRenamed) return advance(lock);
-  // Releases up to 0.7.0 delete the lock file of another machine.
+  // A contender that ignores leases takes the lock over by deleting its file.
   return lock.lockFile === undefined || isFound(fs.promises.lstat(lock.lockFile));
 }
 

@@ -6,7 +6,7 @@ import type { GroupQueue } from '../../share-groups/dispatch/group-queue.js';
 
 interface RetryingJob {
   readonly id: string;
-  /** The topic and the reason are undefined if release 0.6 has recorded the last failure. */
+  /** The topic and the reason are undefined if the record of the last failure lacks them. */
   readonly topicName: string | undefined;
   readonly reason: string | undefined;
   /** The number of the next attempt, as its worker will see it. */

@@ -19,7 +19,7 @@ const LAST_CYCLED_ID = LARGEST_PACKET_ID - 1;
 
 /**
  * Returns the number of ids in a range: a power of two with room for the send window and the recently released ids. The
- * minimum exceeds every id that release 0.8 used.
+ * minimum exceeds every id in flight in a session that release 0.8 has stored.
  */
 export function rangeSizeFor(inflightMax: number): number {
   let size = RANGE_SIZE_MIN;
