@@ -10,7 +10,7 @@ import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { assertNoBroker, brokerCommandsFile, separateBrokerCommands } from './broker-commands-file.mjs';
-import { BUNDLED, lazyBuiltins, lettersOfOneColumn } from './bundling.mjs';
+import { AS_SCRIPT, BUNDLED, lazyBuiltins, lettersOfOneColumn, withoutImportCalls } from './bundling.mjs';
 import { directImports } from './direct-imports.mjs';
 import { writeLaunchers } from './launchers.mjs';
 import { copyAddons, nativeIn } from './native-addons.mjs';
@@ -26,6 +26,7 @@ const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
 const isServer = app !== 'robust-bench';
 const isSplit = app === 'meta-only';
 const SHARING = ['robust-server', 'broker-only'];
+const SHARED_BUNDLE = 'dist/robust-server.mjs';
 const isShared = SHARING.includes(app);
 const programs = isShared ? SHARING : [app];
 const mainOf = (program) => (program === app ? 'src/main.ts' : `../${program}/src/main.ts`);
@@ -57,13 +58,14 @@ rmSync('dist', { recursive: true, force: true });
 const { metafile } = await build({
   ...BUNDLED,
   ...(isShared
-    ? { stdin: { contents: sharedEntry, resolveDir: '.' }, outfile: 'dist/robust-server.mjs' }
+    ? { stdin: { contents: sharedEntry, resolveDir: '.' }, outfile: SHARED_BUNDLE, banner: AS_SCRIPT.banner }
     : { entryPoints: { [app]: 'src/main.ts' }, outdir: 'dist' }),
   outExtension: { '.js': '.mjs' },
   splitting: isSplit,
   chunkNames: `${app}.[name]-[hash]`, // beside the program, because files are found relative to it
   define: {
     ...BUNDLED.define,
+    ...(isShared && AS_SCRIPT.define),
     __ROBUSTMQ_VERSION__: JSON.stringify(version),
     __ROBUSTMQ_SERVICE_FILES__: JSON.stringify(serviceFiles),
     __ROBUSTMQ_PAGES__: JSON.stringify(pages[0] ?? []),
@@ -80,6 +82,7 @@ const { metafile } = await build({
     directImports(packages, isSplit ? separateBrokerCommands : undefined),
   ],
 });
+if (isShared) writeFileSync(SHARED_BUNDLE, withoutImportCalls(readFileSync(SHARED_BUNDLE, 'utf8')));
 const inputs = [...Object.keys(metafile.inputs), ...sources];
 if (isServer) {
   assertCommandsAreLight(metafile.inputs);
@@ -97,11 +100,12 @@ if (app === 'broker-only')
 
 const usesLevel = Object.keys(metafile.inputs).some((input) => input.includes('classic-level'));
 if (usesLevel) copyAddons('dist/native');
-writeLaunchers(app);
+writeLaunchers(app, { cachesCommands: isShared });
 writeFileSync('dist/third-party.json', JSON.stringify(packagesIn(inputs)));
 // A build that Turborepo restores from its cache leaves the chunks of other builds in dist/, so packages need this list.
 const bundled = Object.keys(metafile.outputs).map((file) => basename(file));
 const chunks = isSplit ? bundled.filter((file) => file.endsWith('.mjs') && file !== `${app}.mjs`) : [];
+if (isShared) chunks.push(`${app}.command.mjs`);
 writeFileSync('dist/chunks.json', JSON.stringify(chunks));
 
 async function buildBeside(entry, outfile, plugins = []) {

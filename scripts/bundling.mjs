@@ -42,6 +42,25 @@ export const BUNDLED = {
 };
 
 /**
+ * The options of a bundle that also runs as a script, in launcher-command.mjs. A script has no import.meta and no import(),
+ * so only the banner may use them. Pass the output through withoutImportCalls().
+ */
+export const AS_SCRIPT = {
+  banner: { js: `${banner}\nconst __bundleImport = (id) => import(id);` },
+  // yargs resolves a module only for a feature that is not used.
+  define: { 'import.meta.url': '__bundleUrl', 'import.meta.resolve': 'undefined' },
+};
+
+/** Makes the remaining calls of import(), which are those of external modules and plug-ins, go through the banner. */
+export function withoutImportCalls(bundle) {
+  const text = bundle.replace(/(?<![.#\w$])import\((?=\s*("|pathToFileURL\d*\())/g, '__bundleImport(');
+  // The exceptions are the banner, and a script in a string.
+  const left = /(?<![.#\w$])import\((?!id\);\n|process\.argv\[1]).{0,40}/s.exec(text.replaceAll('\\\n', ''));
+  if (left) throw new Error(`a command could not run ${left[0]}: adapt withoutImportCalls() in scripts/bundling.mjs`);
+  return text;
+}
+
+/**
  * Loads each module of Node when the first file that imports it runs. A static import would load all of them before
  * every command, and evaluate their getters: those of `node:http` load the whole of `fetch`.
  */

@@ -20,11 +20,14 @@ export const VALUES = {
   // glibc returns buffers of this size to the system as soon as they are freed. By default it raises the threshold to
   // the largest freed buffer, and then never releases the memory that slow consumers used.
   MMAP_THRESHOLD: '131072',
-  // Node 22.1 and newer cache compiled code in this directory below HOME, which speeds up startup. It is used only if
-  // the current user owns HOME, because root may have that of another user, who could inject code.
+  // Commands, and Node 22.1 and newer, cache compiled code in this directory below HOME, which speeds up startup. It is
+  // used only if the current user owns HOME, because root may have that of another user, who could inject code.
   COMPILE_CACHE: '.cache/robustmq/compiled',
   // The cache is cleared at this size, because each installation adds its own files.
   COMPILE_CACHE_KIB: 65536,
+  // The commands that start a server. They do not run through launcher-command.mjs, because the bytecode of a server
+  // would slow down the other commands. Nor do arguments that begin with a flag, because one of these may follow.
+  SERVER_COMMANDS: 'start|run|serve',
   INVALID_LIMIT: 'ROBUSTMQ_MEMORY_LIMIT_MIB must be a number of MiB without a unit, such as 2048',
 };
 

@@ -14,6 +14,11 @@ done
 home=$(cd -P "$(dirname "$self")/.." && pwd)
 bundle=$home/lib/__APP__.mjs
 [ -f "$bundle" ] || bundle=$home/__APP__.mjs
+# Commands run through a program that caches their bytecode.
+case ${1:--} in
+  __SERVER_COMMANDS__ | -*) ;;
+  *) [ ! -f "${bundle%.mjs}.command.mjs" ] || bundle=${bundle%.mjs}.command.mjs ;;
+esac
 # The Debian package and the self-contained archive have their own Node.
 node=$home/lib/node
 [ -x "$node" ] || node=node

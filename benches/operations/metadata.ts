@@ -15,6 +15,7 @@ const KEYS_PER_TRANSACTION = 100;
 const PUTS = 4000;
 /** A small state is copied at each compaction of the Raft log, so its measurement must include one. */
 const SMALL_STATE_PUTS = 10_000;
+const WATCHES_AT_ONCE = 500;
 const LONE_PUTS = 200;
 const ROUND_TIMEOUT_MS = 600_000;
 
@@ -102,8 +103,12 @@ function putKeys(client: MetaClient, count: number, keyOf: (index: number) => st
 
 /** Watches one prefix each. Resolves when every watch has reported a change, which shows that it is open. */
 async function openWatches(client: MetaClient, group: string, count: number): Promise<void> {
-  const { revision } = await client.put(group, VALUE);
-  const watch = (_: unknown, i: number) => client.watch({ prefix: `${group}/${i}/` }, { fromRevision: revision + 1 });
-  const changes = Array.from({ length: count }, watch).map((one) => one[Symbol.asyncIterator]().next());
-  await Promise.all([...changes, putKeys(client, count, (i) => `${group}/${i}/key`)]);
+  for (let opened = 0; opened < count; opened += WATCHES_AT_ONCE) {
+    const length = Math.min(WATCHES_AT_ONCE, count - opened);
+    const prefixOf = (i: number) => `${group}/${opened + i}/`;
+    const { revision } = await client.put(group, VALUE);
+    await putKeys(client, length, (i) => `${prefixOf(i)}key`);
+    const watch = (i: number) => client.watch({ prefix: prefixOf(i) }, { fromRevision: revision + 1 });
+    await concurrently(length, CLIENTS, (i) => watch(i)[Symbol.asyncIterator]().next());
+  }
 }

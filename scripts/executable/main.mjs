@@ -8,8 +8,8 @@
 // arguments, even in the payload of `publish`.
 import { writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { getAsset } from 'node:sea';
-import { BUILT_IN_OPTION } from '../launcher-values.mjs';
+import { getAsset, getAssetKeys } from 'node:sea';
+import { BUILT_IN_OPTION, VALUES } from '../launcher-values.mjs';
 import { loadAddon } from './embedded-addon.mjs';
 import { runModule } from './embedded-modules.mjs';
 import { launchSettings } from './launch-settings.mjs';
@@ -23,7 +23,7 @@ if (dirname(args[0] ?? '') === execPath) {
   restoreNodeOptions(process.env);
   nameProcess(basename(args[0], '.mjs'));
   globalThis[Symbol.for('robustmq.loadAddon')] = loadAddon;
-  runModule(args[0]);
+  runModule(entryOf(args[0], args[1]));
 } else if (args[0] === '--input-type=module' && args[1] === '--eval') {
   process.argv.splice(1, 5);
   runModule(resolve('[eval]'), args[2]);
@@ -33,6 +33,13 @@ if (dirname(args[0] ?? '') === execPath) {
   printManual(args[1]);
 } else {
   launch(['meta-only', 'broker-only'].find((name) => name === basename(argv0)) ?? 'robust-server');
+}
+
+/** As in launcher.sh, commands run through a program that caches their bytecode. */
+function entryOf(program, command = '-') {
+  const caching = program.replace(/\.mjs$/, '.command.mjs');
+  const mayServe = command.startsWith('-') || VALUES.SERVER_COMMANDS.split('|').includes(command);
+  return mayServe || !getAssetKeys().includes(basename(caching)) ? program : caching;
 }
 
 function launch(program) {
