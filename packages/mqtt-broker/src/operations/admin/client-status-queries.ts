@@ -99,6 +99,7 @@ export interface ClientStatusQueriesDeps {
   readonly clock: Clock;
   readonly events: EventLog;
   readonly sessions: () => Iterable<Session>;
+  readonly session: (clientId: string) => Session | undefined;
   readonly workers: ReadonlyMap<string, RegisteredWorker>;
   readonly replays: Pick<ReplaySubscriptions, 'oldestWaiting'>;
   readonly log: BacklogDeps;
@@ -205,8 +206,8 @@ export class ClientStatusQueries {
   async subscriptions({ clientId: only, topicFilter: filter, matchTopic, after = '', limit }: SubscriptionsQuery) {
     type Match = { key: string; clientId: string; topicFilter: string; qos: QoS; noLocal: boolean };
     const first = new TopK<Match>(limit, (one, other) => (one.key < other.key ? -1 : 1));
-    await forEachTimeSliced(this.#deps.clock, this.#deps.sessions(), ({ clientId, subscriptions }) => {
-      if (clientId !== (only ?? clientId)) return;
+    const sessions = only === undefined ? this.#deps.sessions() : [this.#deps.session(only) ?? []].flat();
+    await forEachTimeSliced(this.#deps.clock, sessions, ({ clientId, subscriptions }) => {
       for (const { record, target } of subscriptions.values()) {
         const { topicFilter, qos, noLocal } = record;
         if (topicFilter !== (filter ?? topicFilter)) continue;

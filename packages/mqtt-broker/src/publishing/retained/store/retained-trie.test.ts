@@ -1,4 +1,5 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import { systemClock } from '@robustmq/stdx/clock';
 import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import fc from 'fast-check';
@@ -83,6 +84,16 @@ describe('RetainedTrie', () => {
     wide.set('999/y', 1000);
     const only = { filter: '+/y', after: undefined, limit: 1, isWanted: () => true };
     expect(await firstTopics(wide.root, only, timeSlices)).toEqual([1000]);
+  });
+
+  it('does not sort the branches that lack the next levels of the filter', async () => {
+    const trie = new RetainedTrie<number>();
+    for (let i = 0; i < 1000; i++) trie.set(`state/${i}/last/${i === 7 ? 'alarm' : 'value'}`, i);
+    const push = jest.spyOn(BinaryHeap.prototype, 'push');
+    const query = { filter: 'state/+/last/alarm', after: undefined, limit: 10, isWanted: () => true };
+    expect(await firstTopics(trie.root, query, new SharedTimeSlice(systemClock))).toEqual([7]);
+    expect(push).toHaveBeenCalledTimes(4);
+    push.mockRestore();
   });
 
   it('yields while it lists topics that are not wanted', async () => {

@@ -31,6 +31,8 @@ interface Branch<Value> {
 const sortsBefore = (one: { readonly level: string }, other: { readonly level: string }): boolean =>
   one.level < other.level;
 
+const isWildcardLevel = (level: string): boolean => level === SINGLE || level === MULTI;
+
 export async function firstTopics<Value>(
   root: RetainedNode<Value>,
   query: FirstTopicsQuery<Value>,
@@ -49,7 +51,7 @@ function* search<Value>(
 ): Generator<void> {
   const levels = filter.split('/');
   const begin = after?.split('/');
-  const branches = [yield* branchAt(root, at(levels, 0), { level: 0, depth: 0, from: begin?.[0] })];
+  const branches = [yield* branchAt(root, levels, { level: 0, depth: 0, from: begin?.[0] })];
   for (let branch = branches.at(-1); branch !== undefined && found.length < limit; branch = branches.at(-1)) {
     const node = branch.children.shift();
     if (node === undefined) {
@@ -63,24 +65,38 @@ function* search<Value>(
     const isComplete = wanted === undefined || wanted === MULTI; // `a/#` also matches `a`
     if (isComplete && !isBefore && node.value !== undefined && isWanted(node.value)) found.push(node.value);
     if (wanted !== undefined && node.hasChildren)
-      branches.push(yield* branchAt(node, wanted, { level, depth, from: isBefore ? begin?.[level] : undefined }));
+      branches.push(yield* branchAt(node, levels, { level, depth, from: isBefore ? begin?.[level] : undefined }));
     yield;
   }
 }
 
-/** Collects the children that match `wanted`, a level of the filter. */
+/** Collects the children that match the filter's level `depth`. A lookup costs far less than sorting, so it comes first. */
 function* branchAt<Value>(
   node: RetainedNode<Value>,
-  wanted: string,
+  levels: readonly string[],
   { level, depth, from }: Omit<Branch<Value>, 'children'>,
 ): Generator<void, Branch<Value>> {
   const children = new BinaryHeap<RetainedNode<Value>>(sortsBefore);
-  const isWildcard = wanted === SINGLE || wanted === MULTI;
+  const wanted = at(levels, depth);
+  const isWildcard = isWildcardLevel(wanted);
   for (const child of isWildcard ? node.children() : [node.child(wanted)]) {
     if (child === undefined) break;
     const isHidden = isWildcard && level === 0 && child.level.startsWith('$'); // [MQTT-4.7.2-1]
-    if (!isHidden && (from === undefined || child.level >= from)) children.push(child);
+    if (
+      !isHidden &&
+      (from === undefined || child.level >= from) &&
+      (!isWildcard || hasLiterals(child, levels, depth + 1))
+    )
+      children.push(child);
     yield;
   }
   return { children, level, depth, from };
+}
+
+/** Returns whether the node has the filter's levels from `depth` up to the next wildcard. */
+function hasLiterals<Value>(node: RetainedNode<Value>, levels: readonly string[], depth: number): boolean {
+  let reached: RetainedNode<Value> | undefined = node;
+  for (let i = depth; reached !== undefined && i < levels.length && !isWildcardLevel(at(levels, i)); i++)
+    reached = reached.child(at(levels, i));
+  return reached !== undefined;
 }
