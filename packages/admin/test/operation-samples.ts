@@ -231,6 +231,7 @@ const CLUSTER: Samples = {
     return { input: { group: 'unused' } };
   },
   listQueues: withDeadLetter(() => ({})),
+  getQueueProblems: withDeadLetter(() => ({})),
   getQueueHistory: withDeadLetter((name) => ({ name })),
   getQueue: withDeadLetter((name) => ({ name })),
   addQueue: { input: { name: 'mail', topicFilter: 'mail/#', consumers: ['*'] } },

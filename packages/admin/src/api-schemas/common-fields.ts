@@ -71,11 +71,17 @@ export const PAGE = {
 /** The limit that returns a whole list of WHOLE_PAGE. */
 export const ALL_ITEMS = { limit: 1_000_000 };
 
-/** The parameters of a list that is read whole for every page, so that one large page is the cheapest. */
+/** The parameters of a list that one page can hold whole. */
 export const WHOLE_PAGE = {
   limit: z.number().int().min(1).max(ALL_ITEMS.limit).default(100).describe('The maximum number of items.'),
   cursor: PAGE.cursor,
 };
+
+export const SEARCH_LENGTH_MAX = 1024;
+
+/** The parameter of a list that can be searched. */
+export const searchIn = (what: string) =>
+  z.string().max(SEARCH_LENGTH_MAX).optional().describe(`A part of ${what}, in any case.`);
 
 /** The response of every list. */
 export const listOf = <Item extends z.ZodType>(item: Item) =>

@@ -81,6 +81,7 @@ export {
   Queue,
   QueueHistory,
   QueueList,
+  QueueProblems,
   RetryingJob,
   RetryingJobList,
 } from './queues.js';

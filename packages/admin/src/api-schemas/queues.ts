@@ -35,6 +35,22 @@ export const QueueList = listOf(Queue)
   .describe('Sorted by name. The workers of unreachable nodes are missing.');
 export type QueueList = z.infer<typeof QueueList>;
 
+export const QueueProblems = z.object({
+  withoutWorkers: z.object({
+    queues: z
+      .array(z.object({ name: z.string(), jobs: z.number(), jobsAreEstimated: z.boolean() }))
+      .describe('The first 20 queues, by name, that have unfinished jobs and no connected worker.'),
+    hasMore: z.boolean(),
+  }),
+  withDeadLetters: z.object({
+    queueCount: z.number(),
+    firstQueue: z.string().optional().describe('By name.'),
+    deadLetters: z.number().describe('The sum over these queues.'),
+  }),
+  unreachableNodes,
+});
+export type QueueProblems = z.infer<typeof QueueProblems>;
+
 export const QueueHistory = z.object({
   intervalSeconds: z.number(),
   points: z

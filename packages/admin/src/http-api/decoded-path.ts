@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { posix } from 'node:path';
 import { unescape as decode } from 'node:querystring';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
-import { ALL_ITEMS } from '../api-schemas/common-fields.js';
+import { ALL_ITEMS, SEARCH_LENGTH_MAX } from '../api-schemas/common-fields.js';
 import { API_V2, ID_IN_QUERY } from '../api-schemas/index.js';
 import { listRuleSets } from '../operations/access-rules.js';
 import { listBans } from '../operations/bans.js';
@@ -20,8 +20,9 @@ import type { Route, Segments } from './route.js';
 
 const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-proto', 'x-real-ip'];
 const SIMILAR_IDS_MAX = 1000;
+const SEARCHABLE = [listUsers, listRuleSets, listBans];
 /** The other resources whose ids may contain a slash. */
-const LISTS = [listUsers, listRuleSets, listBans, listTokens, listKafkaGroups];
+const LISTS = [...SEARCHABLE, listTokens, listKafkaGroups];
 
 const pathOf = (url: string): string => url.split('?')[0] ?? '';
 
@@ -74,9 +75,9 @@ function isProxied({ headers, httpVersion }: IncomingMessage): boolean {
 async function idsOf(route: Route, field: string, id: string, invocation: Invocation<'node'>): Promise<string[]> {
   if (field === 'topic') return topicsWith(id, invocation.services.cluster);
   const list = LISTS.find(({ path }) => route.path.startsWith(`${path}/{`));
-  const page =
-    list &&
-    (await runOperation(list, { limit: list === listKafkaGroups ? SIMILAR_IDS_MAX : ALL_ITEMS.limit }, invocation));
+  const limit = list === listKafkaGroups ? SIMILAR_IDS_MAX : ALL_ITEMS.limit;
+  const search = SEARCHABLE.some((one) => one === list) && { search: id.slice(0, SEARCH_LENGTH_MAX) };
+  const page = list && (await runOperation(list, { limit, ...search }, invocation));
   return page?.items.map((item: Record<string, unknown>) => String(item[field])) ?? [];
 }
 

@@ -2,7 +2,7 @@
 
 import { AccessStore, unsuppliedClaimWarning } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
-import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
+import { searchIn, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
 import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/index.js';
 import { unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
 import {
@@ -16,7 +16,7 @@ import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation, mqttSettingsOf } from './operation.js';
 import { asInvalidField, conflict, invalidField, notFound } from './operation-error.js';
-import { pageOf } from './paging.js';
+import { decodeCursor, firstPage } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
 /** A preview lists at most this many lost permissions, and as many gained permissions. */
@@ -36,16 +36,16 @@ export const listRuleSets = defineOperation({
   path: '/authorization/rules',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject(WHOLE_PAGE),
+  input: z.strictObject({ search: searchIn('the name of the set or of one of its rules'), ...WHOLE_PAGE }),
   output: RuleSetList,
-  run: async (page, context) => {
+  run: async ({ search, limit, cursor }, context) => {
     const { meta } = context;
     const { acl } = await mqttSettingsOf(context);
     const store = new AccessStore(await meta());
-    const sets = await store.ruleSets();
+    const sets = await store.ruleSets({ search, after: decodeCursor(cursor), limit: limit + 1 });
     const decision = defaultDecision(acl, await storedRulesOf(store));
     return {
-      ...pageOf(sets, page, (set) => set.name),
+      ...firstPage(sets, limit, (set) => set.name),
       rulesFromConfigFile: [...acl.rules],
       decisionIfNoRuleMatches: decision,
       deniesOnceAnyRuleExists: decision === 'allow' && acl.default === 'deny-with-rules',

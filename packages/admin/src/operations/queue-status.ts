@@ -1,17 +1,24 @@
 // Lists the declared queues, from the status of their share groups, and returns the history of their backlogs.
 
+import { containing } from '@robustmq/mqtt-broker/internal';
+import type { MissingNode } from '@robustmq/roles';
 import * as z from 'zod';
-import { toTimestamp, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
-import { Queue, QueueHistory, QueueList, type ShareGroup } from '../api-schemas/index.js';
+import { searchIn, toTimestamp, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/common-fields.js';
+import { Queue, QueueHistory, QueueList, QueueProblems, type ShareGroup } from '../api-schemas/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { mergeSteps, SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
 import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
 import { notFound, requireItem } from './operation-error.js';
 import { historyRange, SPAN_OF_RANGE } from './overview.js';
-import { pageOf } from './paging.js';
+import { decodeCursor, pageOf } from './paging.js';
 import { discardWarning } from './queues.js';
 import { askForCoordinator, findGroups, queueName } from './share-groups.js';
+
+/** A broker can measure this many backlogs within the timeout of one query. Others would keep an outdated count. */
+const QUEUES_PER_QUERY = 100;
+const UNATTENDED_MAX = 20;
 
 export const listQueues = defineOperation({
   summary: 'Lists the queues, with their jobs, workers and dead letters',
@@ -19,11 +26,59 @@ export const listQueues = defineOperation({
   path: '/queues',
   role: 'view',
   needs: 'cluster',
-  input: z.strictObject(WHOLE_PAGE),
+  input: z.strictObject({ search: searchIn('the name'), ...WHOLE_PAGE }),
   output: QueueList,
-  run: async (page, { cluster }) => {
-    const { queues, missing } = await findQueues(undefined, cluster);
-    return { ...pageOf(queues, page, ({ name }) => name), unreachableNodes: toUnreachableNodes(missing) };
+  run: async ({ search, limit, cursor: start }, { cluster }) => {
+    const matches = containing(search);
+    const items: Queue[] = [];
+    const silent: MissingNode[] = [];
+    let cursor = start;
+    do {
+      const count = Math.min(limit - items.length, QUEUES_PER_QUERY);
+      const queuePage = { after: decodeCursor(cursor), limit: count + 1 };
+      const { queues, missing } = await findQueues({ search, queuePage }, cluster);
+      // A queue beyond those that were asked for seems deleted if it has dead letters, but it is also beyond the page.
+      const page = pageOf(
+        queues.filter(({ name }) => matches(name)),
+        { limit: count, cursor },
+        ({ name }) => name,
+      );
+      items.push(...page.items);
+      silent.push(...missing);
+      cursor = page.nextCursor;
+    } while (cursor !== undefined && items.length < limit);
+    return { items, nextCursor: cursor, unreachableNodes: toUnreachableNodes(silent) };
+  },
+});
+
+const getQueueProblems = defineOperation({
+  summary: 'Summarizes the queues that have jobs but no worker, and those that have dead letters',
+  method: 'GET',
+  path: '/queue-problems',
+  role: 'view',
+  needs: 'cluster',
+  output: QueueProblems,
+  run: async (_, { cluster }) => {
+    const { queues, missing } = await findQueues(
+      { queuePage: { limit: UNATTENDED_MAX + 1, onlyUnattended: true } },
+      cluster,
+    );
+    queues.sort((one, other) => (one.name < other.name ? -1 : 1));
+    const unattended = queues.flatMap(({ name, jobs, connectedWorkerCount }) => {
+      if (jobs === undefined || connectedWorkerCount > 0) return [];
+      const count = jobs.waiting + jobs.retrying + jobs.running;
+      return count === 0 ? [] : { name, jobs: count, jobsAreEstimated: jobs.waitingIsEstimated };
+    });
+    const failed = queues.filter(({ deadLetters }) => deadLetters);
+    return {
+      withoutWorkers: { queues: unattended.slice(0, UNATTENDED_MAX), hasMore: unattended.length > UNATTENDED_MAX },
+      withDeadLetters: {
+        queueCount: failed.length,
+        firstQueue: failed[0]?.name,
+        deadLetters: failed.reduce((sum, { deadLetters = 0 }) => sum + deadLetters, 0),
+      },
+      unreachableNodes: toUnreachableNodes(missing),
+    };
   },
 });
 
@@ -36,7 +91,7 @@ export const getQueue = itemOperation(listQueues, {
 
 /** Every broker knows the active queues, but only the coordinator knows the deleted ones. Errors: UNAVAILABLE. */
 async function findQueue(name: string, cluster: PeerQueryFanOut): Promise<Queue | undefined> {
-  const { queues, missing, isCoordinatorMissing } = await findQueues(name, cluster);
+  const { queues, missing, isCoordinatorMissing } = await findQueues({ group: name }, cluster);
   const [queue] = queues;
   if (queue === undefined && !isCoordinatorMissing) return undefined;
   const unreachableNodes = toUnreachableNodes(missing);
@@ -73,13 +128,13 @@ export const getQueueHistory = defineOperation({
   },
 });
 
-async function findQueues(name: string | undefined, cluster: PeerQueryFanOut) {
-  const { groups, missing } = await findGroups({ group: name, onlyQueues: true }, cluster);
+async function findQueues(query: Input<'share group status'>, cluster: PeerQueryFanOut) {
+  const { groups, missing } = await findGroups({ ...query, onlyQueues: true }, cluster);
   const { coordinator, mayBeOn } = await askForCoordinator(cluster); // afterwards, as the first query updates the counts
   const counts = coordinator?.deadLetters;
   const queues = new Map<string, Queue>();
   for (const [queue, deadLetters] of counts ?? [])
-    if ((name ?? queue) === queue) queues.set(queue, { name: queue, ...DELETED, deadLetters });
+    if ((query.group ?? queue) === queue) queues.set(queue, { name: queue, ...DELETED, deadLetters });
   for (const group of groups.filter(({ declared }) => declared)) {
     // During an upgrade, the dead letters may still be in their stream.
     const deadLetters = counts ? (counts.get(group.group) ?? 0) : group.deadLetters || undefined;
@@ -117,4 +172,4 @@ const toQueue = (group: ShareGroup): Queue =>
     warnings: [...(group.warnings ?? []), ...discardWarning(group.group, group)],
   } satisfies Queue);
 
-export const queueStatusOperations = { listQueues, getQueue, getQueueHistory };
+export const queueStatusOperations = { listQueues, getQueueProblems, getQueue, getQueueHistory };

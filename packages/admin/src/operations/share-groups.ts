@@ -1,7 +1,8 @@
 // Shared subscriptions. Each broker reports its own members, and the backlogs if it is the group coordinator.
 
+import { containing } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
-import { PAGE, toUnreachableNodes } from '../api-schemas/common-fields.js';
+import { PAGE, searchIn, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import { type ShareGroup, ShareGroupList } from '../api-schemas/index.js';
 import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
@@ -74,11 +75,24 @@ export const listShareGroups = defineOperation({
   path: '/share-groups',
   role: 'view',
   needs: 'cluster',
-  input: z.strictObject({ group: groupName.optional(), ...PAGE }),
+  input: z.strictObject({
+    group: groupName.optional(),
+    search: searchIn('the name of the group'),
+    includeQueues: z.boolean().default(true).describe('False omits the declared queues.'),
+    ...PAGE,
+  }),
   output: ShareGroupList,
-  run: async ({ group, cursor, limit }, { cluster }) => {
-    const { groups, missing } = await findGroups({ group, after: decodeCursor(cursor), limit: limit + 1 }, cluster);
-    return { ...pageOf(groups, { limit }, (one) => one.subscription), unreachableNodes: toUnreachableNodes(missing) };
+  run: async ({ group, search, includeQueues, cursor, limit }, { cluster }) => {
+    const query = { group, search, withoutQueues: !includeQueues, after: decodeCursor(cursor), limit: limit + 1 };
+    const { groups, missing } = await findGroups(query, cluster);
+    // The page is cut first, because a node that has ignored the filters has only reported up to its limit.
+    const { items, nextCursor } = pageOf(groups, { limit }, (one) => one.subscription);
+    const matches = containing(search);
+    return {
+      items: items.filter((one) => matches(one.group) && (includeQueues || !one.declared)),
+      nextCursor,
+      unreachableNodes: toUnreachableNodes(missing),
+    };
   },
 });
 

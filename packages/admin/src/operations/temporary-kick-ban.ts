@@ -16,6 +16,5 @@ const kickBan = (client: string, clock: Clock): Ban => ({
 /** Bans a client for KICK_MS, unless it is already banned. Errors: MetaError. */
 export async function addKickBan(client: string, meta: MetaClient, clock: Clock): Promise<void> {
   const store = new BanStore(meta, clock);
-  const isBanned = (await store.list()).some(({ kind, value }) => kind === 'client' && value === client);
-  if (!isBanned) await store.add(kickBan(client, clock));
+  if ((await store.find({ kind: 'client', value: client })) === undefined) await store.add(kickBan(client, clock));
 }

@@ -71,9 +71,13 @@ export function decodeBan(key: string, bytes: Buffer): BanRecord | undefined {
   };
 }
 
+/** Whether the value can be part of a key. */
+export const isStorable = (value: string): boolean =>
+  Buffer.byteLength(value) <= VALUE_BYTES_MAX && !/\p{Cs}/u.test(value);
+
 /** Errors: INVALID_OPTION if the ban is malformed or cannot match any client. */
 export function checkBan({ kind, value, reason }: Ban): void {
-  if (value === '' || Buffer.byteLength(value) > VALUE_BYTES_MAX || /[\p{Cc}\p{Cs}]/u.test(value)) {
+  if (value === '' || !isStorable(value) || /\p{Cc}/u.test(value)) {
     throw new MqttError(
       'INVALID_OPTION',
       `a ${kind} must have 1 to ${VALUE_BYTES_MAX} bytes and no control characters or unpaired surrogates`,

@@ -300,6 +300,31 @@ describe('The status of a group [alone: a peer may have the backlog]', () => {
     expect(read.mock.calls.length).toBeLessThanOrEqual(8);
   });
 
+  it('lists an estimate again for a few seconds, but neither an exact count nor that of a draining backlog', async () => {
+    await start();
+    const { shareGroups } = test.broker.admin;
+    const listed = async () => (await shareGroups.list())[0];
+    (await subscriber('worker')).disconnect();
+    await test.advance('1s');
+    for (const backlog of [1, 2]) {
+      await publish('jobs/1');
+      expect(await listed()).toMatchObject({ backlog, isExact: true });
+    }
+    await publish(...jobs(1998));
+    expect(await listed()).toMatchObject({ backlog: 2000, isExact: false });
+    await publish(...jobs(500));
+    await test.advance('3s');
+    const read = jest.spyOn(test.storage, 'read');
+    expect(await listed()).toMatchObject({ backlog: 2000, isExact: false, oldestAgeMs: 3000 });
+    expect(read).not.toHaveBeenCalled();
+    await test.advance('4s');
+    expect(await listed()).toMatchObject({ backlog: 2500 });
+    await publish('jobs/1');
+    expect(await status()).toMatchObject({ backlog: 2501 });
+    const done = await respond(await subscriber('worker'));
+    expect(await listed()).toMatchObject({ backlog: 2501 - done.length });
+  });
+
   it('has metrics whose labels stay bounded while clients invent group names', async () => {
     await start();
     const readers = new Map<string, () => unknown>();

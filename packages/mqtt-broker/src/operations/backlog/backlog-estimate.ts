@@ -4,7 +4,7 @@
 import { nextTurn } from '@robustmq/stdx/pause';
 import { expiryNow } from '../../protocol/outgoing-message.js';
 import { inspectRecords } from '../../storage/log/message-inspection.js';
-import { countOffsets, type OffsetRange } from '../../storage/log/offset-ranges.js';
+import { containsOffset, countOffsets, type OffsetRange } from '../../storage/log/offset-ranges.js';
 import type { BacklogPortion } from './backlog.js';
 import type { BacklogCounterDeps, MessageCount } from './backlog-counter.js';
 
@@ -51,16 +51,15 @@ export async function estimateBacklog(part: BacklogPortion, deps: BacklogCounter
 async function readFirstPage({ shard, ranges, includes }: BacklogPortion, deps: BacklogCounterDeps) {
   const first = ranges[0]?.from ?? 0;
   const end = ranges.at(-1)?.to ?? 0;
-  const { records, next } = await inspectRecords(deps, { shard, offset: first }, end - first);
+  const isInside = (offset: number): boolean => containsOffset(ranges, offset);
+  const { records, next } = await inspectRecords(deps, { shard, offset: first }, end - first, isInside);
   await nextTurn(deps.clock); // a count must not delay clients
-  const near = ranges.filter(({ from }) => from < next);
-  const inside = records.filter(({ offset }) => near.some(({ from, to }) => offset >= from && offset < to));
-  const times = inside.flatMap(({ offset, message }) =>
+  const times = records.flatMap(({ offset, message }) =>
     message && !message.isExpiredAt(expiryNow(deps.clock, message)) && includes?.(message, { shard, offset }) !== false
       ? message.publishedAtMs
       : [],
   );
-  return { times, records: countOffsets(near, { from: first, to: next }, deps.counter.gapsOf(shard)), next };
+  return { times, records: countOffsets(ranges, { from: first, to: next }, deps.counter.gapsOf(shard)), next };
 }
 
 const startingAt = (part: BacklogPortion, offset: number): BacklogPortion => ({

@@ -60,17 +60,18 @@ export interface RecordPage {
   readonly isDeleted?: true;
 }
 
-/** Skips records that retention has deleted. Errors: StorageError. */
+/** Skips records that retention has deleted, and decodes only the wanted ones. Errors: StorageError. */
 export async function inspectRecords(
   { storage, ids }: LogInspectionDeps,
   { shard, offset }: StoredAt,
   count: number,
+  isWanted: (offset: number) => boolean = () => true,
 ): Promise<RecordPage> {
   const id = at(ids, shard);
   const limits = { maxRecords: Math.min(count, READ_RECORDS_MAX), maxBytes: READ_BYTES_MAX };
   try {
     const { records, next } = await storage.read(id, { from: offset as Offset, ...limits }); // storage validates it
-    return { records: records.map(decodeRecord), next };
+    return { records: records.filter((record) => isWanted(record.offset)).map(decodeRecord), next };
   } catch (error) {
     if (!(error instanceof StorageError)) throw error;
     if (error.resumeOffset !== undefined && error.resumeOffset > offset)
