@@ -10,6 +10,23 @@ const AT = '2026-12-22T02:09:00.000Z';
 const LOCATION = '/var/backups/robustmq';
 const NODES = [1, 2, 3];
 
+const QUEUE: api.Queue = {
+  name: 'workers',
+  state: 'active',
+  subscription: '$share/workers/jobs/#',
+  topicFilter: 'jobs/#',
+  strategy: 'round_robin',
+  maxDeliveries: 10,
+  jobs: { waiting: 310, waitingIsEstimated: false, running: 16, retrying: 3 },
+  deadLetters: 2,
+  deadLettersIncomplete: false,
+  oldestJobAgeMs: 90_000,
+  acknowledgedPerSecond: 20,
+  connectedWorkerCount: 1,
+  workers: [{ clientId: 'worker-2', nodeId: 1, connected: true, inflightMessages: 16 }],
+  warnings: [],
+};
+
 const RULE_PREVIEW = checked(api.RuleSetPreview, {
   dryRun: true,
   message: 'Clients would lose 1 permission.',
@@ -269,25 +286,11 @@ const MESSAGES = {
     ],
     unreachableNodes: [],
   }),
-  'GET /queues': checked(api.QueueList, {
-    items: [
-      {
-        name: 'workers',
-        state: 'active',
-        subscription: '$share/workers/jobs/#',
-        topicFilter: 'jobs/#',
-        strategy: 'round_robin',
-        maxDeliveries: 10,
-        jobs: { waiting: 310, waitingIsEstimated: false, running: 16, retrying: 3 },
-        deadLetters: 2,
-        deadLettersIncomplete: false,
-        oldestJobAgeMs: 90_000,
-        acknowledgedPerSecond: 20,
-        connectedWorkerCount: 1,
-        workers: [{ clientId: 'worker-2', nodeId: 1, connected: true, inflightMessages: 16 }],
-        warnings: [],
-      },
-    ],
+  'GET /queues': checked(api.QueueList, { items: [QUEUE], unreachableNodes: [] }),
+  'GET /queues/{name}': checked(api.Queue, QUEUE),
+  'GET /queue-problems': checked(api.QueueProblems, {
+    withoutWorkers: { queues: [], hasMore: false },
+    withDeadLetters: { queueCount: 1, firstQueue: 'workers', deadLetters: 2 },
     unreachableNodes: [],
   }),
   'GET /queues/{name}/dead-letters': checked(api.DeadLetterList, {

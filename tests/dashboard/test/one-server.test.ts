@@ -284,6 +284,49 @@ inBrowser('a list with pages', () => {
   });
 });
 
+inBrowser('a long list', () => {
+  const names = Array.from({ length: 55 }, (_, i) => `long-${100 + i}`);
+
+  test('of queues is paged and searched, and a link opens a queue of any page', async () => {
+    for (const name of names)
+      await operator.api('PATCH', `/queues/${name}`, { topicFilter: `${name}/#`, consumers: ['*'] });
+    await publish('long-154/job', '1');
+    const page = await operator.view('queues?name=long-154');
+    await page.getByRole('row', { name: /^long-154 long-154\/# none 1 / }).waitFor();
+    const table = page.getByRole('region', { name: 'Queues', exact: true });
+    const link = (name: string) => table.getByRole('link', { name });
+    await link('long-149').waitFor();
+    expect(await link('long-').count()).toBe(50);
+    const title = page.getByRole('heading', { name: 'long-154' });
+    await eventually(async () => expect((await title.boundingBox())?.y).toBeLessThan(900));
+    await table.getByRole('button', { name: 'Next page' }).click();
+    await link('long-150').waitFor();
+    await page.getByLabel('Find a queue').fill('G-10');
+    await link('long-109').waitFor();
+    expect([await link('long-').count(), await barriers(page)]).toEqual([10, []]);
+    await (await operator.view('queues?name=$share/long-154/long-154/%23')).getByText('Jobs wait until').waitFor();
+  });
+
+  test('of rule sets adds a rule to a set of another page', async () => {
+    for (const name of names)
+      await operator.api('PUT', `/authorization/rules/${name}`, { rules: [`allow all ${name}`] });
+    const page = await operator.view('access?of=rules');
+    await page.getByLabel('Rule', { exact: true }).fill('allow all needle');
+    await page.getByLabel('Append to rule set').fill('long-154');
+    expect(await page.getByText('allow all long-154').count()).toBe(0);
+    await button(page, 'Add…').click();
+    await button(page, 'Add the rule').click();
+    await page.getByText('The rule was added.').waitFor();
+    await page.getByLabel('Find a rule').fill('needle');
+    await page.getByRole('row', { name: /^2 allow all needle/ }).waitFor();
+    await page.getByRole('row', { name: /^1 allow all long-154/ }).waitFor();
+    expect(await barriers(page)).toEqual([]);
+    await page.getByLabel('Find a rule').fill('thread');
+    await page.getByText('No rules match “thread”.').waitFor();
+    for (const name of names) await operator.api('DELETE', `/authorization/rules/${name}`);
+  });
+});
+
 inBrowser('a trace', () => {
   test('drops the space after an address, and points out the space after a client id', async () => {
     const page = await operator.view('traces');

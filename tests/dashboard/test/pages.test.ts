@@ -490,9 +490,9 @@ inBrowser('the everyday jobs', () => {
     await page.goto(server.url);
     await page.getByText('2 dead letters').waitFor();
     expect(await page.getByText(/no worker/i).count()).toBe(0);
-    await page.route('**/api/v2/queues?*', async (route) => {
-      const list = await (await route.fetch()).json();
-      await route.fulfill({ json: { ...list, items: [{ ...list.items[0], connectedWorkerCount: 0, workers: [] }] } });
+    await page.route('**/api/v2/queue-problems', async (route) => {
+      const withoutWorkers = { queues: [{ name: 'workers', jobs: 329, jobsAreEstimated: false }], hasMore: false };
+      await route.fulfill({ json: { ...(await (await route.fetch()).json()), withoutWorkers } });
     });
     await page.reload();
     await page.getByRole('link', { name: 'Queues no workers' }).waitFor();

@@ -9,10 +9,11 @@ import {
 import { showResult } from '../components/action-notice.js';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
+import { describeEmptyPage, ListPages, ListSearch } from '../components/list-controls.js';
 import { ChangeForm, fieldValue, Input } from '../components/submit-form.js';
-import { change, dryRun } from '../data/api-client.js';
+import { change, dryRun, get, type RequestError } from '../data/api-client.js';
 import type { RuleSet, RuleSetList, RuleSetPreview } from '../data/api-types.js';
-import { useWholeList } from '../data/use-polling.js';
+import { type Paging, useListPage } from '../data/use-list-page.js';
 
 const NEW_SET = '50-dashboard';
 
@@ -28,9 +29,10 @@ interface Changes {
   readonly save: (set: RuleSetChange, done: string) => Promise<string>;
 }
 
-/** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
+/** The access rules in evaluation order, by pages of whole sets. Each comes from a set or from the configuration. */
 export function Rules(): JSX.Element {
-  const { data, error, refetch } = useWholeList<RuleSetList>('/authorization/rules');
+  const paging = useListPage<RuleSetList>('/authorization/rules');
+  const { data, error, refetch } = paging;
   // A request is refused if the set has changed elsewhere. The table must then show that change.
   const changes: Changes = {
     preview: (set) => dryRun<RuleSetPreview>(...ruleSetRequest(set)).finally(refetch),
@@ -39,13 +41,19 @@ export function Rules(): JSX.Element {
   return (
     <>
       <p>The first matching rule applies. {data && describeDefault(data)}</p>
+      <ListSearch label="Find a rule or rule set" />
       <ErrorText error={error} />
       {data && (
         <>
-          <RuleTable list={data} changes={changes} />
+          <RuleTable list={data} paging={paging} changes={changes} />
+          <ListPages list={paging} />
           <section>
             <h2>Add a rule</h2>
-            <AddRule sets={data.items} changes={changes} />
+            <AddRule
+              sets={data.items}
+              isWhole={paging.isFromStart && data.nextCursor === undefined}
+              changes={changes}
+            />
             <p class="dim">
               A rule starts with <code>allow</code> or <code>deny</code>, then <code>publish</code>,{' '}
               <code>subscribe</code> or <code>all</code>. <code>user=</code> and <code>client=</code> restrict it to a
@@ -62,7 +70,7 @@ interface RuleFormProps {
   readonly verb: 'Add' | 'Save';
   readonly rule?: string;
   /** Returns the set with the rule of the form. */
-  readonly setWith: (rule: string, form: FormData) => RuleSetChange;
+  readonly setWith: (rule: string, form: FormData) => RuleSetChange | Promise<RuleSetChange>;
   readonly preview: Changes['preview'];
   readonly save: (set: RuleSetChange) => Promise<string>;
   /** The fields that place the rule. */
@@ -76,7 +84,7 @@ function RuleForm({ verb, rule = '', setWith, preview, save, children }: RuleFor
     const fields = JSON.stringify([...form]);
     setShown(undefined);
     if (fields === shown?.fields) return await save(shown.set);
-    const set = setWith(fieldValue(form, 'rule') ?? '', form);
+    const set = await setWith(fieldValue(form, 'rule') ?? '', form);
     return void setShown({ fields, set, preview: await preview(set) });
   };
   return (
@@ -100,11 +108,24 @@ function RuleForm({ verb, rule = '', setWith, preview, save, children }: RuleFor
   );
 }
 
-function AddRule({ sets, changes }: { readonly sets: readonly RuleSet[]; readonly changes: Changes }): JSX.Element {
-  const [lastName, setLastName] = useState(sets.at(-1)?.name ?? NEW_SET);
-  const setWith = (rule: string, form: FormData): RuleSetChange => {
+const fetchSet = (name: string): Promise<RuleSet | undefined> =>
+  get<RuleSet>('/authorization/rules/{name}', { name }).catch((error: RequestError) => {
+    if (error.code !== 'NOT_FOUND') throw error;
+    return undefined;
+  });
+
+interface AddRuleProps {
+  readonly sets: readonly RuleSet[];
+  /** Whether there are no other sets. */
+  readonly isWhole: boolean;
+  readonly changes: Changes;
+}
+
+function AddRule({ sets, isWhole, changes }: AddRuleProps): JSX.Element {
+  const [lastName, setLastName] = useState((isWhole ? sets.at(-1)?.name : undefined) ?? NEW_SET);
+  const setWith = async (rule: string, form: FormData): Promise<RuleSetChange> => {
     const name = fieldValue(form, 'name') ?? NEW_SET;
-    const before = sets.find((one) => one.name === name);
+    const before = sets.find((one) => one.name === name) ?? (isWhole ? undefined : await fetchSet(name));
     return { name, rules: [...(before?.rules ?? []), rule], revision: before?.revision ?? 'none' };
   };
   const save = (set: RuleSetChange): Promise<string> => {
@@ -123,13 +144,24 @@ function AddRule({ sets, changes }: { readonly sets: readonly RuleSet[]; readonl
   );
 }
 
-function RuleTable({ list, changes }: { readonly list: RuleSetList; readonly changes: Changes }): JSX.Element {
+interface RuleTableProps {
+  readonly list: RuleSetList;
+  readonly paging: Paging;
+  readonly changes: Changes;
+}
+
+function RuleTable({ list, paging, changes }: RuleTableProps): JSX.Element {
+  const { search = '', cursors, isFromStart } = paging;
   const rows = [
-    ...list.rulesFromConfigFile.map((rule, index) => ({ rule, index, from: undefined })),
+    ...list.rulesFromConfigFile
+      .map((rule, index) => ({ rule, index, from: undefined }))
+      .filter(({ rule }) => cursors.length === 0 && rule.toLowerCase().includes(search.toLowerCase())),
     ...list.items.flatMap((from) => from.rules.map((rule, index) => ({ rule, index, from }))),
   ];
+  if (rows.length === 0 && !isFromStart) return <p class="dim">{describeEmptyPage('rules', paging)}</p>;
   return (
     <table class="rules stack">
+      {!isFromStart && <caption class="dim">Rules are numbered within their set.</caption>}
       <thead>
         <tr>
           <th scope="col" class="num">
@@ -147,7 +179,7 @@ function RuleTable({ list, changes }: { readonly list: RuleSetList; readonly cha
           <RuleRow
             key={`${row.from?.name} ${row.index} ${row.rule}`}
             {...row}
-            number={position + 1}
+            number={(isFromStart ? position : row.index) + 1}
             changes={changes}
           />
         ))}

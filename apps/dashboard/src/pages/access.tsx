@@ -33,7 +33,11 @@ export function Access(): JSX.Element {
         <>
           <nav class="pick sub" aria-label="Access">
             {allowed.map(({ of, name }) => (
-              <a key={of} href={link('access', { of })} aria-current={of === shown.of ? 'page' : undefined}>
+              <a
+                key={of}
+                href={link('access', { of, q: undefined })}
+                aria-current={of === shown.of ? 'page' : undefined}
+              >
                 {name}
               </a>
             ))}

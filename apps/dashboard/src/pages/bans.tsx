@@ -4,10 +4,11 @@ import { Confirm, deletesData } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText, Warnings } from '../components/error-text.js';
+import { describeEmptyPage, ListPages, ListSearch } from '../components/list-controls.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { Ban, BanList, Preview } from '../data/api-types.js';
-import { useWholeList } from '../data/use-polling.js';
+import { useListPage } from '../data/use-list-page.js';
 import { clockTime } from '../format.js';
 
 const KINDS = { client: 'client id', user: 'user', address: 'address or network' };
@@ -20,7 +21,8 @@ const LENGTHS = [
 ] as const;
 
 export function Bans(): JSX.Element {
-  const { data, error, refetch } = useWholeList<BanList>('/bans');
+  const list = useListPage<BanList>('/bans');
+  const { data, error, refetch } = list;
   const items = data?.items ?? [];
   // A ban that deletes messages is added by a second submit.
   const [asked, setAsked] = useState<{ readonly target: string; readonly preview: Preview }>();
@@ -61,9 +63,13 @@ export function Bans(): JSX.Element {
   return (
     <>
       <p>Banned clients cannot connect. A ban disconnects matching clients immediately, on every node.</p>
+      <ListSearch label="Find a ban" />
       <ErrorText error={error} />
       <DataTable class="stack" columns={columns} items={items} keyOf={({ kind, value }) => `${kind} ${value}`} />
-      {data && items.length === 0 && <p class="dim">No bans.</p>}
+      {data && items.length === 0 && (
+        <p class="dim">{list.isFromStart ? 'No bans.' : describeEmptyPage('bans', list)}</p>
+      )}
+      <ListPages list={list} />
       <section>
         <h2>Add a ban</h2>
         <ChangeForm verb={asked ? 'Ban anyway' : 'Ban'} act={add}>

@@ -1,13 +1,14 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { Absence } from '../components/absence.js';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
+import { ListPages } from '../components/list-controls.js';
 import { PolledSection } from '../components/polled-section.js';
 import { change } from '../data/api-client.js';
 import type { Queue, ShareGroup, ShareGroupList, StreamList } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
+import type { PolledPage } from '../data/use-list-page.js';
 import { useWholeList } from '../data/use-polling.js';
 import { asWarning, duration, formatCompact, formatInteger, truncateMiddle } from '../format.js';
 
@@ -76,40 +77,26 @@ export function MemberTable({ title, members }: { title: string; members: ShareG
   return <DataTable columns={columns} items={sorted} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />;
 }
 
-/** The shared subscriptions that are not queues. `isNoQueue` is true if the name in the URL is not that of a queue. */
-export function ShareGroups({ isNoQueue }: { isNoQueue: boolean }): JSX.Element | null {
-  const polled = useWholeList<ShareGroupList>('/share-groups', 3000);
-  const all = polled.data?.items ?? [];
-  const queues = new Set(all.filter(({ declared }) => declared).map(({ group }) => group));
-  // The earlier filters of a queue are listed for their dead letters, which the queue shows.
-  const items = all.filter(({ declared, group, memberCount }) => !declared && (memberCount > 0 || !queues.has(group)));
-  const name = route.value.query.get('name');
-  const chosen = items.find(({ subscription }) => subscription === name);
-  const unknown =
-    isNoQueue && polled.data && name !== null && !chosen ? (
-      <p class="after">
-        <Absence of="queues with this name">There is no queue or share group “{name}”.</Absence>
-      </p>
-    ) : null;
-  if (items.length === 0) return unknown;
+/** The shared subscriptions that are not queues. */
+export function ShareGroups({ polled }: { polled: PolledPage<ShareGroupList> }): JSX.Element | null {
+  const items = polled.data?.items ?? [];
+  if (items.length === 0 && polled.cursors.length === 0 && polled.nextCursor === undefined) return null;
+  const chosen = items.find(({ subscription }) => subscription === route.value.query.get('name'));
   const warnings = new Set([chosen, ...items].flatMap((group) => group?.warnings ?? []));
   return (
-    <>
-      {unknown}
-      <PolledSection title="Share groups" polled={polled}>
-        <DataTable columns={columnsFor(chosen)} items={items} keyOf={({ subscription }) => subscription} />
-        {[...warnings].slice(0, WARNINGS_MAX).map((warning) => (
-          <p key={warning} class="after">
-            {asWarning(warning)}
-          </p>
-        ))}
-      </PolledSection>
-      {chosen && <GroupDetail key={chosen.subscription} group={chosen} />}
-    </>
+    <PolledSection title="Share groups" polled={polled}>
+      <DataTable columns={columnsFor(chosen)} items={items} keyOf={({ subscription }) => subscription} />
+      <ListPages list={polled} />
+      {[...warnings].slice(0, WARNINGS_MAX).map((warning) => (
+        <p key={warning} class="after">
+          {asWarning(warning)}
+        </p>
+      ))}
+    </PolledSection>
   );
 }
 
-function GroupDetail({ group }: { group: ShareGroup }): JSX.Element {
+export function GroupDetail({ group }: { group: ShareGroup }): JSX.Element {
   const { subscription, maxDeliveries, members } = group;
   const title = useRef<HTMLDivElement>(null);
   // A long list of groups would hide the details.

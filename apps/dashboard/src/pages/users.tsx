@@ -4,11 +4,12 @@ import { showResult } from '../components/action-notice.js';
 import { Confirm, deletesData } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText, Warnings } from '../components/error-text.js';
+import { describeEmptyPage, ListPages, ListSearch } from '../components/list-controls.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun, RequestError } from '../data/api-client.js';
 import type { Preview, Role, User, UserList } from '../data/api-types.js';
 import { login, ROLES } from '../data/login-state.js';
-import { useWholeList } from '../data/use-polling.js';
+import { useListPage } from '../data/use-list-page.js';
 
 const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
   none: 'MQTT only',
@@ -24,7 +25,8 @@ const REVOKE_ADVICE = /\. [^.]*--revoke-tokens[^.]*$/;
 const USER_ROLES = ['none', ...ROLES] as const;
 
 export function Users(): JSX.Element {
-  const { data, error, refetch } = useWholeList<UserList>('/users');
+  const list = useListPage<UserList>('/users');
+  const { data, error, refetch } = list;
   const [warned, setWarned] = useState<{ readonly username: string | undefined; readonly preview: Preview }>();
   const add = async (form: FormData): Promise<string | undefined> => {
     const username = fieldValue(form, 'name');
@@ -63,9 +65,13 @@ export function Users(): JSX.Element {
         Users and devices that log in with a password or a certificate. The role determines their dashboard permissions.
         Access rules and quotas can use their claims, such as <code>tenant=acme</code>.
       </p>
+      <ListSearch label="Find a user" />
       <ErrorText error={error} />
       <DataTable class="stack users" columns={columns} items={data?.items ?? []} keyOf={({ username }) => username} />
-      {data?.items.length === 0 && <p class="dim">No users yet.</p>}
+      {data?.items.length === 0 && (
+        <p class="dim">{list.isFromStart ? 'No users yet.' : describeEmptyPage('users', list)}</p>
+      )}
+      <ListPages list={list} />
       <section>
         <h2>Add a user</h2>
         <p class="dim">The name of a certificate needs only claims.</p>

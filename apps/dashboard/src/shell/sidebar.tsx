@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useContext } from 'preact/hooks';
-import { AttentionContext, countLosses, lacksWorkers } from '../data/attention.js';
+import { AttentionContext, countLosses } from '../data/attention.js';
 import { overview } from '../data/overview.js';
 import { link, type Page } from '../data/router.js';
 import { formatCompact, formatInteger } from '../format.js';
@@ -48,7 +48,7 @@ export function Sidebar({ page }: { page: Page }): JSX.Element {
 
 function Badge({ page }: { page: Page }): JSX.Element | null {
   const { queues, losses } = useContext(AttentionContext);
-  if (page === 'queues' && queues.some(lacksWorkers)) return <small class="wait">no workers</small>;
+  if (page === 'queues' && queues?.withoutWorkers.queues.length) return <small class="wait">no workers</small>;
   if (page === 'losses' && losses?.items.length) return <small class="lost">{countLosses(losses)} unconfirmed</small>;
   const state = overview.value;
   if (!state) return null;
