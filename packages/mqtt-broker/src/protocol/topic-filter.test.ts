@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { checkTopicName, covers, hasWildcard, parseTopicFilter, topicMatches } from './topic-filter.js';
+import { checkTopicName, covers, hasWildcard, mayMatchBytes, parseTopicFilter, topicMatches } from './topic-filter.js';
 
 const LIMITS = { bytesMax: 65_535, levelsMax: 128 };
 const parse = (text: string) => parseTopicFilter(text, LIMITS);
@@ -155,5 +155,39 @@ describe('hasWildcard', () => {
       true,
       true,
     ]);
+  });
+});
+
+describe('mayMatchBytes', () => {
+  const joined = (levels: readonly string[], depth: number): string[] =>
+    depth === 1
+      ? [...levels]
+      : [...levels, ...joined(levels, depth - 1).flatMap((to) => levels.map((one) => `${to}/${one}`))];
+  const filtersOf = (levels: readonly string[]) => [
+    '#',
+    ...joined([...levels, '+'], 3).flatMap((one) => [one, `${one}/#`]),
+  ];
+
+  function mayMatch(filter: string, topic: string): boolean {
+    const bytes = Buffer.from(`a/${topic}/a`);
+    return mayMatchBytes(filter, bytes, 2, bytes.length - 2);
+  }
+
+  it('agrees with topicMatches() for ASCII filters', () => {
+    const topics = joined(['', 'a', 'ab', 'é'], 3);
+    for (const filter of filtersOf(['', 'a', 'ab']))
+      expect([filter, topics.filter((topic) => mayMatch(filter, topic) !== topicMatches(filter, topic))]).toEqual([
+        filter,
+        [],
+      ]);
+  });
+
+  it('excludes no matching topic for other filters', () => {
+    const topics = joined(['$a', 'é', 'a😀'], 3);
+    for (const filter of filtersOf(['$a', 'é', 'a😀']))
+      expect([filter, topics.filter((topic) => topicMatches(filter, topic) && !mayMatch(filter, topic))]).toEqual([
+        filter,
+        [],
+      ]);
   });
 });

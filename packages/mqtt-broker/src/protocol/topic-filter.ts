@@ -131,6 +131,23 @@ export function topicMatches(filter: string, topicName: string): boolean {
 }
 
 /**
+ * Tests an encoded topic name, from `start` to `end`, without decoding it. False means that it does not match. True is
+ * only likely, because the comparison ends at the filter's first character that is not ASCII, and ignores a leading `$`.
+ */
+export function mayMatchBytes(filter: string, bytes: Uint8Array, start: number, end: number): boolean {
+  let at = start;
+  for (let i = 0; i < filter.length; i++) {
+    const unit = filter.charCodeAt(i);
+    if (unit === HASH || unit > ASCII_MAX) return true;
+    if (unit === PLUS) while (at < end && bytes[at] !== SLASH) at++;
+    else if (at === end)
+      return unit === SLASH && filter.charCodeAt(i + 1) === HASH; // `a/#` matches `a`
+    else if (bytes[at++] !== unit) return false;
+  }
+  return at === end;
+}
+
+/**
  * Returns whether `wide` matches every topic that `narrow` matches, so that a permission for `wide` allows a
  * subscription to `narrow`. `narrow` may also be a topic name.
  */
@@ -213,6 +230,7 @@ const SLASH = 0x2f;
 const PLUS = 0x2b;
 const HASH = 0x23;
 const DOLLAR = 0x24;
+const ASCII_MAX = 0x7f;
 
 function fillsLevel(filter: string, at: number): boolean {
   const opens = at === 0 || filter.charCodeAt(at - 1) === SLASH;

@@ -123,7 +123,7 @@ export class BacklogScan {
     for (let at = from; at < to; ) {
       const before = reader.bytesRead;
       const page = await reader.read(shard, { from: at, ...PAGE, consumer: 'search' });
-      this.#record(page.messages, to, found);
+      this.#record(page.records.between(at, to), found);
       at = page.next;
       await this.#pause(reader.bytesRead - before, isAwaited);
       if (this.#ended.signal.aborted) return;
@@ -138,10 +138,10 @@ export class BacklogScan {
     else await pause(clock, Math.max(PAUSE.msMin, Math.floor(bytesRead / PAUSE.bytesPerMs)), isAwaited);
   }
 
-  #record(messages: readonly ReadMessage[], to: number, found: Found): void {
+  #record(messages: Iterable<ReadMessage>, found: Found): void {
     const byTopic = new Map<string, readonly OffsetRanges[]>();
     for (const { offset, message } of messages) {
-      if (offset >= to || message.qos === 0) continue;
+      if (message.qos === 0) continue;
       const { topicName } = message;
       const lists = byTopic.get(topicName) ?? this.#filtersOf(topicName).map((places) => openIn(found, places));
       byTopic.set(topicName, lists);

@@ -125,6 +125,10 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     return this.session.grantFor(message, at, this.#broker.index);
   }
 
+  fewFilters(): readonly string[] | undefined {
+    return this.session.fewFilters();
+  }
+
   groupGrantFor(message: OutgoingMessage): ReturnType<PersistentSessionDeliveryDeps['groupGrantFor']> {
     return this.session.groupGrantFor(message);
   }

@@ -218,8 +218,8 @@ async function countMessages(session: Session, ranges: readonly UnreadRange[], d
       const isLate = (await waitAtMost(clock, Math.max(0, untilMs - clock.now()), reading)) === 'late';
       if (isLate || clock.now() >= untilMs) return { ...count, isCountComplete: false };
       const page = await reading;
-      for (const { offset, message } of page.messages) {
-        if (offset >= to || !session.grantFor(message, { shard, offset }, index)?.qos) continue;
+      for (const { offset, message } of page.records.between(from, to)) {
+        if (!session.grantFor(message, { shard, offset }, index)?.qos) continue;
         const isQueued = message.qos > 0 && !message.isExpiredAt(expiryNow(clock, message));
         count[isQueued && permissions.mayRead(identity, message.topicName) === 'allow' ? 'messages' : 'omitted']++;
       }

@@ -670,6 +670,7 @@ export class ReplaySubscriptions {
       queue: replay.session.clientId,
       beforeReading: () => (replay.state === 'open' ? replay.findPosition?.() : undefined),
       next: () => this.#nextRange(replay),
+      filtersFrom: () => [replay.filter],
       endOfRange: ({ shard, offset }) =>
         replay.shard === shard && replay.position === offset ? this.#nextRange(replay)?.to : undefined,
       offer: (message, at, nowMs) => this.#offerRead(replay, message, at, nowMs),

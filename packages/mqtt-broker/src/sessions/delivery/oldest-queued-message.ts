@@ -21,10 +21,12 @@ export async function oldestPublishTime(
   consumer: string,
 ): Promise<number | undefined> {
   const found = Array.from(places, async ({ shard, offset: from }) => {
-    const { messages } = await deps.reader.read(shard, { from, maxRecords: SCAN_RECORDS_MAX, consumer });
-    return messages.find(({ message, offset }) => deps.grantFor(message, { shard, offset }) !== undefined);
+    const { records, next } = await deps.reader.read(shard, { from, maxRecords: SCAN_RECORDS_MAX, consumer });
+    for (const { message, offset } of records.between(from, next))
+      if (deps.grantFor(message, { shard, offset }) !== undefined) return message.publishedAtMs;
+    return undefined;
   });
-  return earliest((await Promise.all(found)).map((one) => one?.message.publishedAtMs));
+  return earliest(await Promise.all(found));
 }
 
 export function earliest(times: readonly (number | undefined)[]): number | undefined {

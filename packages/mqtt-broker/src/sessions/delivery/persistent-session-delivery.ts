@@ -107,6 +107,8 @@ export interface PersistentSessionDeliveryDeps {
   readonly log: LogPositionsDeps;
   /** Returns the delivery options for a stored message, or undefined if no subscription matches. */
   readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
+  /** Returns filters that cover every message with a grant, or undefined if they are too many to compare. */
+  readonly fewFilters: () => readonly string[] | undefined;
   /** Returns the delivery options for a message that a share group assigned before a restart. */
   readonly groupGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
   /** Returns the delivery options for a message that a replay sent before a restart. */
@@ -516,6 +518,12 @@ export class PersistentSessionDelivery
 
   endOfRange(range: UnreadRange): number | undefined {
     return this.#link === undefined ? undefined : this.#unreadOffsets.endOfRange(range);
+  }
+
+  /** A resend and an imported message need no subscription, and any message may reach the offset limit. */
+  filtersFrom(at: StoredAt): readonly string[] | undefined {
+    const needsAll = this.#resendQueue.length > 0 || this.#isImported(at) || this.#offsetLimit !== undefined;
+    return needsAll ? undefined : this.#deps.fewFilters();
   }
 
   /**

@@ -307,6 +307,11 @@ export class Session implements Consumer {
     return found ?? (this.subscriptionCount <= countMax ? this.subscriptions.values() : undefined);
   }
 
+  /** Returns the filters of all subscriptions, without their prefixes, unless they are so many that they are indexed. */
+  fewFilters(): string[] | undefined {
+    return this.#index === undefined ? this.#scan(() => true).map(({ target }) => target.filter) : undefined;
+  }
+
   /** Returns the newest subscription for which a hook or plug-in has replaced this filter. */
   requestedAs(filter: string): ActiveSubscription | undefined {
     return [...(this.#index?.requestedAs(filter) ?? this.#scan(({ record }) => record.requestedFilter === filter))].at(

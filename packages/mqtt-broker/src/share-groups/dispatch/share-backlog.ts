@@ -498,10 +498,10 @@ export class ShareBacklog implements CursorOwner {
     if (this.isDelegate && !this.isDelegatedHere(at.shard)) return 'absent'; // the coordinator has it again
     try {
       const page = await reader.read(at.shard, { from: at.offset, maxRecords: 1, consumer: this.consumer });
-      const [first] = page.messages;
+      const message = page.records.messageAt(at.offset);
       if (page.next <= at.offset) return 'failed';
       if (page.isDeleted) reader.onSkipped(this.shareName, { ...at, to: page.next });
-      return first?.offset === at.offset && this.#matches(first.message, at) ? first.message : 'absent';
+      return message !== undefined && this.#matches(message, at) ? message : 'absent';
     } catch (error) {
       reader.onFailed(this.consumer, error);
       return 'failed';

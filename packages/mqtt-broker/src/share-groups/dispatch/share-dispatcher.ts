@@ -354,6 +354,7 @@ export class ShareDispatcher {
       consumer: backlog.consumer,
       queue: backlog.shareName,
       keepsPage: true,
+      filtersFrom: () => [backlog.name.filter],
       next: () => this.#next(backlog),
       endOfRange: (range) => (this.find(backlog.name) === backlog ? backlog.endOfRange(range) : undefined),
       offer: (message, at, nowMs) => {

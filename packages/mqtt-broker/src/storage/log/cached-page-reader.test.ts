@@ -36,7 +36,8 @@ it('reports a record that cannot be decoded as lost, and reads on', async () => 
   const limitReporter = new LimitViolationReporter(clock, nullLogger);
   const deps = { storage, clock, logger: nullLogger, limitReporter, onLost: (range: unknown) => lost.push(range) };
   const page = await new CachedPageReader(deps, ['m' as ShardId]).read(0, { from: 7, maxRecords: 9, consumer: 'c' });
-  expect([page, lost]).toEqual([{ messages: [], next: 8 }, [{ shard: 'm', from: 7, to: 8 }]]);
+  const messages = [...page.records.between(7, 8, ['t']), ...page.records.between(7, 8)];
+  expect([messages, page.next, lost]).toEqual([[], 8, [{ shard: 'm', from: 7, to: 8 }]]);
 });
 
 describe('read-ahead', () => {
@@ -59,7 +60,7 @@ describe('read-ahead', () => {
     const deps = { storage, clock, logger: nullLogger, limitReporter, onLost: () => {} };
     const reader = new CachedPageReader(deps, ['a', 'b'] as ShardId[]);
     const topicAt = async (shard: number, from: number) =>
-      (await reader.read(shard, { from, maxRecords: 1, consumer: 'a device' })).messages[0]?.message.topicName;
+      (await reader.read(shard, { from, maxRecords: 1, consumer: 'a device' })).records.messageAt(from)?.topicName;
     return { reads, topicAt };
   }
 

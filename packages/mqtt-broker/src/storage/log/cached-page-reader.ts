@@ -1,6 +1,6 @@
 // Reads message shards for lagging consumers.
 //
-// Sessions that fall behind together read the same offsets. So the last decoded page of each shard is cached, and
+// Sessions that fall behind together read the same offsets. So the last page of each shard is cached, and
 // concurrent reads of a page are coalesced (read-coalescer.ts).
 //
 // A command to a fleet leaves one message per device, at adjacent offsets. Storage reads and verifies a full batch even
@@ -23,7 +23,7 @@ import {
 import { LRUCache } from 'lru-cache';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
-import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
+import { type MessagePage, type MessageRange, NO_RECORDS, PageRecords, type ReadMessage } from './message-page.js';
 import type { StoredAt } from './message-position.js';
 import { ReadCoalescer } from './read-coalescer.js';
 import { RecordCounter } from './record-counter.js';
@@ -105,7 +105,7 @@ export class CachedPageReader {
     const { from } = range;
     if (from < this.#logStartOf(shard)) return this.#skipDeleted(shard, range, this.#logStartOf(shard));
     const cached = this.#takeKept(shard, range) ?? this.#cachedPage(shard, from);
-    if (cached !== undefined) return pageFrom(cached, from);
+    if (cached !== undefined) return cached;
     this.#reads[shard] ??= new ReadCoalescer((wanted) => this.#readPage(shard, wanted));
     const page = await this.#reads[shard].read(range);
     const logStart = this.#logStartOf(shard);
@@ -130,7 +130,7 @@ export class CachedPageReader {
 
   #skipDeleted(shard: number, { from, consumer }: MessageRange, logStart: number): MessagePage {
     this.#limitReporter.report('retention', { consumer, shard: at(this.#shards, shard), records: logStart - from });
-    return { messages: [], next: logStart, isDeleted: true };
+    return { records: NO_RECORDS, next: logStart, isDeleted: true };
   }
 
   /**
@@ -141,17 +141,15 @@ export class CachedPageReader {
     { shard, offset }: { readonly shard: number; readonly offset: number },
     consumer: string,
   ): Promise<OutgoingMessage | 'deleted' | undefined> {
-    const cached = this.#cache[shard]?.page.messages.find((message) => message.offset === offset);
-    if (cached && offset >= this.#logStartOf(shard)) return cached.message;
+    const cached = this.#cache[shard]?.page.records.messageAt(offset);
+    if (cached && offset >= this.#logStartOf(shard)) return cached;
     const page = await this.read(shard, { from: offset, maxRecords: RESEND_PAGE_RECORDS, consumer });
-    if (page.isDeleted) return 'deleted';
-    const [first] = page.messages;
-    return first?.offset === offset ? first.message : undefined;
+    return page.isDeleted ? 'deleted' : page.records.messageAt(offset);
   }
 
-  /** Decodes a page that storage has sent unasked. A complete page is cached for the sessions that are slightly behind. */
+  /** Takes a page that storage has sent unasked. A complete page is cached for the sessions that are slightly behind. */
   accept(shard: number, { from, records, next, filter, omittedBytes = 0 }: AppendedPage): MessagePage {
-    const page = { messages: this.#decode(at(this.#shards, shard), records), next };
+    const page = { records: this.#recordsOf(at(this.#shards, shard), records), next };
     if (filter === undefined) this.#cache[shard] = { shard, from, page };
     this.bytesOmitted += omittedBytes;
     return page;
@@ -159,7 +157,7 @@ export class CachedPageReader {
 
   /** Keeps a partly consumed page for the consumer's next read, which starts at `offset`. */
   keep(consumer: string, { shard, offset }: StoredAt, page: MessagePage): void {
-    if (page.messages.some(({ message }) => message.payload.length > PAGE_BYTES)) return;
+    if (page.records.hasLargerThan(PAGE_BYTES)) return;
     this.#kept.set(`${shard} ${consumer}`, {
       shard,
       from: offset,
@@ -202,7 +200,7 @@ export class CachedPageReader {
     try {
       // `from` originates from a storage offset.
       const found = await this.#storage.read(id, { from: from as Offset, ...limits });
-      const page = { messages: this.#decode(id, found.records), next: found.next };
+      const page = { records: this.#recordsOf(id, found.records), next: found.next };
       const cached = { shard, from, page };
       this.#cache[shard] = cached;
       // A cached page retains the buffers that its records point into.
@@ -213,7 +211,7 @@ export class CachedPageReader {
       if (!(error instanceof StorageError)) throw error;
       if (error.resumeOffset !== undefined && error.resumeOffset > from) {
         this.#onLost({ shard: id, from, to: error.resumeOffset }); // skip permanently lost records
-        return { messages: [], next: error.resumeOffset };
+        return { records: NO_RECORDS, next: error.resumeOffset };
       }
       if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
       const { logStart, end } = await this.#storage.describeShard(id);
@@ -222,22 +220,20 @@ export class CachedPageReader {
     }
   }
 
-  #decode(id: ShardId, records: readonly StoredRecord[]): ReadMessage[] {
-    const messages: ReadMessage[] = [];
-    for (const { offset, payload } of records) {
-      this.bytesRead += payload.length;
-      try {
-        const stored = new StoredMessage(payload);
-        messages.push({ offset, message: new OutgoingMessage(stored, expiryNow(this.clock, stored), 'chunk') });
-      } catch (error) {
-        // A corrupt record must not block the records after it.
-        this.#logger.error(
-          { shard: id, offset, error: errorMessage(error) },
-          'a stored message cannot be read; skipped',
-        );
-        this.#onLost({ shard: id, from: offset, to: offset + 1 });
-      }
+  #recordsOf(id: ShardId, records: readonly StoredRecord[]): PageRecords {
+    for (const { payload } of records) this.bytesRead += payload.length;
+    return new PageRecords(records, (record) => this.#decode(id, record));
+  }
+
+  #decode(id: ShardId, { offset, payload }: StoredRecord): ReadMessage | undefined {
+    try {
+      const stored = new StoredMessage(payload);
+      return { offset, message: new OutgoingMessage(stored, expiryNow(this.clock, stored), 'chunk') };
+    } catch (error) {
+      // A corrupt record must not block the records after it.
+      this.#logger.error({ shard: id, offset, error: errorMessage(error) }, 'a stored message cannot be read; skipped');
+      this.#onLost({ shard: id, from: offset, to: offset + 1 });
+      return undefined;
     }
-    return messages;
   }
 }

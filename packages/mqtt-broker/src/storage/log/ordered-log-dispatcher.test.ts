@@ -3,8 +3,12 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { type AppendedPage, parseOffset } from '@robustmq/storage-adapter';
 import type { CachedPageReader } from './cached-page-reader.js';
 import { DispatchedOffsets } from './dispatched-offsets.js';
-import type { MessagePage, MessageRange } from './message-page.js';
+import { type MessagePage, type MessageRange, PageRecords } from './message-page.js';
 import { OrderedLogDispatcher } from './ordered-log-dispatcher.js';
+
+/** Empty messages suffice. */
+const recordsAt = (offsets: readonly number[]) =>
+  new PageRecords(offsets.map((offset) => ({ offset })) as never, ({ offset }) => ({ offset, message: {} as never }));
 
 describe('A log with several writers', () => {
   it('dispatches a local message once if its append response arrives while it is being read', async () => {
@@ -20,9 +24,7 @@ describe('A log with several writers', () => {
     });
     follower.onGrown({ shard: 0, offset: 9 });
     for (const offset of [5, 6]) expect(follower.onStored({ shard: 0, offset })).toBe('now');
-    const page = (offsets: readonly number[], next: number) =>
-      // empty messages suffice
-      reads.shift()?.({ messages: offsets.map((offset) => ({ offset, message: {} })), next } as unknown as MessagePage);
+    const page = (offsets: readonly number[], next: number) => reads.shift()?.({ records: recordsAt(offsets), next });
     page([5], 6);
     await new Promise((resolve) => setImmediate(resolve));
     page([7, 8], 9);
@@ -34,7 +36,7 @@ describe('A log with several writers', () => {
 describe('Pages that storage sends unasked', () => {
   const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i);
   const messagesOf = (from: number, next: number) => ({
-    messages: range(from, next).map((offset) => ({ offset, message: {} })),
+    records: recordsAt(range(from, next)),
     next,
   });
   const settle = () => new Promise((resolve) => setImmediate(resolve));

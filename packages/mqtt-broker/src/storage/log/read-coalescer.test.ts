@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { MessagePage, MessageRange } from './message-page.js';
+import { type MessagePage, type MessageRange, PageRecords } from './message-page.js';
 import { ReadCoalescer } from './read-coalescer.js';
 
 /** Creates a log of 1,000 records that returns at most 100 per read. A read at offset 500 fails. */
@@ -10,25 +10,27 @@ function log() {
     await undefined;
     if (from === 500) throw new Error('damaged');
     const next = Math.min(1000, from + Math.min(100, maxRecords));
-    const messages = Array.from({ length: next - from }, (_, n) => ({ offset: from + n }));
-    return { messages: messages as unknown as MessagePage['messages'], next }; // message content is never read
+    const records = Array.from({ length: next - from }, (_, n) => ({ offset: from + n }));
+    return { records: new PageRecords(records as never, (record) => record as never), next }; // content is never read
   };
   return { reads, shared: new ReadCoalescer(readPage) };
 }
 
 const one = (from: number) => ({ from, maxRecords: 1, consumer: 'test' });
+const offsetsOf = ({ records }: MessagePage) => Array.from(records.between(0, 1000), ({ offset }) => offset);
 
 describe('Reads of one shard', () => {
   it('return only the requested range to a single reader', async () => {
     const { shared } = log();
-    expect(await shared.read(one(7))).toMatchObject({ messages: [{ offset: 7 }], next: 8 });
+    const page = await shared.read(one(7));
+    expect([offsetsOf(page), page.next]).toEqual([[7], 8]);
   });
 
-  it('are shared by all readers of a page, and each result starts at the requested offset', async () => {
+  it('are shared by all readers of a page, and each result contains the requested offset', async () => {
     const { reads, shared } = log();
     const wanted = Array.from({ length: 1000 }, (_, n) => (n * 389) % 1000).filter((from) => from !== 500);
     const pages = await Promise.all(wanted.map((from) => shared.read(one(from))));
-    expect(pages.map(({ messages }) => messages[0]?.offset)).toEqual(wanted);
+    expect(pages.map((page, n) => offsetsOf(page).find((offset) => offset === wanted[n]))).toEqual(wanted);
     expect(reads.length).toBeLessThan(20);
   });
 
@@ -36,6 +38,6 @@ describe('Reads of one shard', () => {
     const { shared } = log();
     const [damaged, behind] = await Promise.allSettled([shared.read(one(500)), shared.read(one(501))]);
     expect(damaged).toMatchObject({ status: 'rejected' });
-    expect(behind).toMatchObject({ value: { messages: [{ offset: 501 }] } });
+    expect(behind.status === 'fulfilled' && offsetsOf(behind.value)).toEqual([501]);
   });
 });

@@ -5,7 +5,7 @@
 // in the order of their first request.
 
 import { assert } from '@robustmq/stdx/assert';
-import { type MessagePage, type MessageRange, pageFrom } from './message-page.js';
+import type { MessagePage, MessageRange } from './message-page.js';
 
 /** Number of offsets per page. */
 const PAGE_RECORDS = 256;
@@ -68,7 +68,7 @@ export class ReadCoalescer {
       const found = await this.#readPage({ ...first.range, maxRecords });
       first.resolve(found);
       for (const request of coalesced) {
-        if (request.range.from < found.next) request.resolve(pageFrom(found, request.range.from));
+        if (request.range.from < found.next) request.resolve(found);
         else this.#enqueue(request); // beyond the size limit of this read
       }
     } catch (error) {

@@ -25,6 +25,11 @@ export interface LogConsumer {
    * Called when a page arrives. Returns the current end of the range, or undefined if the range is no longer needed.
    */
   endOfRange(range: UnreadRange): number | undefined;
+  /**
+   * Called when a page arrives. Returns filters such that a message matching none of them need not be offered, or
+   * undefined if all must be. Other records are then not decoded.
+   */
+  filtersFrom?(at: StoredAt): readonly string[] | undefined;
   /** Offers a message with its expiryNow(). On `refused`, reading stops, and resumes here on the next start(). */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused';
   /** Called when everything before this position has been offered. */
@@ -34,7 +39,12 @@ export interface LogConsumer {
 }
 
 const PAGE_RECORDS = 256;
-/** Pages per event-loop iteration. Decoding a page takes well under a millisecond. */
+/**
+ * Storage reads and verifies a whole batch for any part of it. So pages grow, up to this size, while they have so few
+ * messages for the consumer that it decodes no more than from a normal page.
+ */
+const SPARSE_PAGE_RECORDS_MAX = 4096;
+/** Pages per event-loop iteration. A page takes less than a millisecond. */
 const PAGES_PER_ITERATION = 8;
 const RETRY_MS = 1000;
 
@@ -43,6 +53,7 @@ export class ShardReader {
   readonly #reader: CachedPageReader;
   readonly #consumer: LogConsumer;
   #isReading = false;
+  #pageRecords = PAGE_RECORDS;
   #retry: Timer | undefined;
 
   constructor(reader: CachedPageReader, consumer: LogConsumer) {
@@ -99,15 +110,17 @@ export class ShardReader {
   async #readPage(range: UnreadRange): Promise<'taken' | 'refused'> {
     const { shard, offset: from, to } = range;
     assert(from < to, 'a range must not be empty');
-    const maxRecords = Math.min(PAGE_RECORDS, to - from);
+    const maxRecords = Math.min(this.#pageRecords, to - from);
     const { consumer, pageBytes: maxBytes } = this.#consumer;
     const page = await this.#reader.read(shard, { from, maxRecords, maxBytes, consumer });
     const end = this.#consumer.endOfRange(range);
     if (end === undefined) return 'taken';
     if (page.isDeleted) this.#reader.onSkipped(this.#consumer.queue, { ...range, to: Math.min(page.next, end) });
     if (page.isDeleted && this.#consumer.endOfRange(range) === undefined) return 'taken'; // the drop has moved it
-    for (const { offset, message } of page.messages) {
-      if (offset >= end) break;
+    let offered = 0;
+    this.#pageRecords = PAGE_RECORDS;
+    for (const { offset, message } of page.records.between(from, end, this.#consumer.filtersFrom?.(range))) {
+      offered++;
       const at = { shard, offset };
       if (this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
       if (this.#consumer.keepsPage) this.#reader.keep(this.#consumer.consumer, at, page);
@@ -115,6 +128,8 @@ export class ShardReader {
       this.#isReading = false;
       return 'refused';
     }
+    if (offered < Math.min(PAGE_RECORDS, page.next - from) / 2)
+      this.#pageRecords = Math.min(Math.max(PAGE_RECORDS, 2 * maxRecords), SPARSE_PAGE_RECORDS_MAX);
     this.#consumer.moveTo({ shard, offset: Math.min(page.next, end) });
     return 'taken';
   }

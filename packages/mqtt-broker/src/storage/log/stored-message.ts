@@ -28,6 +28,7 @@ import { PacketReader } from '../../protocol/packet-reader.js';
 import { PacketWriter, TEXT_BYTES_MAX, writeMessageProperties } from '../../protocol/packet-writer.js';
 import type { MessageProperties, PacketId, QoS } from '../../protocol/packets.js';
 import { PropertyScope } from '../../protocol/property-rules.js';
+import { mayMatchBytes } from '../../protocol/topic-filter.js';
 
 /** Identifies the packet and session from which a QoS 2 message came. */
 export interface PacketOrigin {
@@ -121,7 +122,7 @@ export class StoredMessage implements Message {
     if ((flags & Flag.qos) === 3) throw corrupt(`flags ${flags}`);
     this.#bytes = bytes;
     this.#flags = flags;
-    this.#topicAt = 10 + (this.#has(Flag.expires) ? 8 : 0) + (this.#has(Flag.origin) ? 10 : 0);
+    this.#topicAt = topicAtOf(flags);
     this.#publisherAt = afterText(bytes, this.#topicAt);
     this.#nameAt = afterText(bytes, this.#publisherAt);
     this.#propertiesAt = this.#has(Flag.login) ? afterText(bytes, this.#loginAt) : this.#loginAt;
@@ -209,6 +210,20 @@ export class StoredMessage implements Message {
   }
 }
 
+/** Returns false only if no filter matches the record's topic. Without a readable topic, decoding must report it. */
+export function mayMatchRecord(filters: readonly string[], bytes: Buffer): boolean {
+  const at = topicAtOf(bytes[1] ?? 0);
+  const end = at + 2 + textBytesAt(bytes, at);
+  if (bytes[0] !== LAYOUT || end > bytes.length) return true;
+  for (const filter of filters) if (mayMatchBytes(filter, bytes, at + 2, end)) return true;
+  return false;
+}
+
+const topicAtOf = (flags: number): number => 10 + (flags & Flag.expires ? 8 : 0) + (flags & Flag.origin ? 10 : 0);
+
+/** V8 does not inline readUInt16BE(). */
+const textBytesAt = (bytes: Buffer, at: number): number => ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
+
 /** Returns a view that is valid until the next call. */
 function encodeProperties(properties: MessageProperties): Buffer {
   const lengthAt = propertyWriter.begin().openProperties();
@@ -233,7 +248,7 @@ function decodeBody(bytes: Buffer, at: number, first: 'properties' | 'payload') 
 
 function afterText(bytes: Buffer, at: number): number {
   if (at + 2 > bytes.length) throw corrupt('it ends inside a length');
-  const end = at + 2 + (((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0)); // V8 does not inline readUInt16BE()
+  const end = at + 2 + textBytesAt(bytes, at);
   if (end > bytes.length) throw corrupt('it ends inside a name');
   return end;
 }
