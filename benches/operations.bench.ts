@@ -8,6 +8,8 @@ const SUBJECTS: Readonly<Record<string, () => Promise<{ run(context: BenchContex
   // An entry has the form `name: () => import('./operations/name.js')`.
   commands: () => import('./operations/commands.js'),
   metadata: () => import('./operations/metadata.js'),
+  replay: () => import('./operations/replay.js'),
+  'share-groups': () => import('./operations/share-groups.js'),
 };
 
 export async function run(context: BenchContext): Promise<Report> {

@@ -103,10 +103,14 @@ export const createSession = (port: number, clientId: string, filter: string): P
   runClient(port, [connectPacket(clientId), subscribePacket(filter)]);
 
 /** Resumes a session and receives `count` short messages. Returns the milliseconds until the last one. */
-export async function receiveQueued(port: number, clientId: string, count: number): Promise<number> {
+export const receiveQueued = (port: number, clientId: string, count: number): Promise<number> =>
+  receiveAfter(port, [connectPacket(clientId)], count);
+
+/** Like `receiveQueued`, for a connection that begins with these packets. */
+export async function receiveAfter(port: number, packets: readonly Buffer[], count: number): Promise<number> {
   const startedAt = performance.now();
   const connection = new Connection(port);
-  connection.socket.write(connectPacket(clientId));
+  connection.socket.write(Buffer.concat(packets));
   let input: Buffer = Buffer.alloc(0);
   for (let received = 0; received < count; ) {
     input = Buffer.concat([input, await connection.read()]);
