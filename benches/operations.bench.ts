@@ -7,6 +7,7 @@ const SUBJECTS: Readonly<Record<string, () => Promise<{ run(context: BenchContex
   listings: () => import('./operations/listings.js'),
   // An entry has the form `name: () => import('./operations/name.js')`.
   commands: () => import('./operations/commands.js'),
+  'http-publish': () => import('./operations/http-publish.js'),
   metadata: () => import('./operations/metadata.js'),
   replay: () => import('./operations/replay.js'),
   'share-groups': () => import('./operations/share-groups.js'),

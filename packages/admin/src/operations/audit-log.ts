@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { type KeyValue, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import * as z from 'zod';
 
 /** Each kind has its own limit, so that a script that publishes evicts no other change. */
@@ -15,8 +16,8 @@ const KINDS = {
 } as const;
 export type AuditKind = keyof typeof KINDS;
 
-/** The number of old entries deleted at a time when the log exceeds its limit. */
-const DELETE_BATCH_SIZE = 100;
+/** The most entries that one transaction writes. As many old ones are deleted when the log exceeds its limit. */
+const BATCH_SIZE = 100;
 
 /** The maximum length of a description. Longer descriptions are truncated with "…". */
 const LENGTH_MAX = 1000;
@@ -33,9 +34,30 @@ const entry = z.object({ who: z.string(), from: z.string(), what: z.string() });
 export const Change = entry.extend({ atMs: z.int().nonnegative() });
 export type Change = z.output<typeof Change>;
 
+/** Values by key. */
+type Entries = Map<string, Buffer>;
+
+const sharedLogs = new WeakMap<MetaClient, AuditLog>();
+
 export class AuditLog {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
+  readonly #batches = new SerialQueue();
+  #nextBatch: { readonly entries: Entries; readonly written: Promise<void> } | undefined;
+  /** Pruning counts all entries, which costs more than writing a few. */
+  #publishesUntilPrune = 0;
+  /**
+   * Where pruning starts, because a read also visits the deleted keys that the metadata has not compacted yet. It is
+   * reset if this node's clock is behind it.
+   */
+  #publishesAfter: string = KINDS.publish.prefix;
+
+  /** Returns the one log of a metadata client, so that concurrent publishes share their writes. */
+  static of(meta: MetaClient, clock: Clock): AuditLog {
+    const log = sharedLogs.get(meta) ?? new AuditLog(meta, clock);
+    sharedLogs.set(meta, log);
+    return log;
+  }
 
   constructor(meta: MetaClient, clock: Clock) {
     this.#meta = meta;
@@ -50,19 +72,52 @@ export class AuditLog {
     const key = `${keyAt(KINDS[kind].prefix, atMs ?? this.#clock.wallTime())}-${randomBytes(4).toString('hex')}`;
     const short = what.length > LENGTH_MAX ? `${what.slice(0, LENGTH_MAX)}…` : what;
     const value = Buffer.from(JSON.stringify({ who, from, what: short }));
-    await this.#meta.put(key, value).catch((error: unknown) => {
-      // A member that has removed itself loses the write in flight, and then connects to the other members.
-      if (!(error instanceof MetaError) || !['REMOVED', 'OUTCOME_UNKNOWN'].includes(error.code)) throw error;
-      return this.#meta.put(key, value);
-    });
+    if (kind === 'publish') return await this.#addToBatch(key, value);
+    await this.#put(new Map([[key, value]]));
     await this.#prune(kind).catch(() => {}); // the next entry prunes again
   }
 
-  async #prune(kind: AuditKind): Promise<void> {
+  /** The entries that arrive while a batch is being written form the next one. Their callers wait, which bounds them. */
+  #addToBatch(key: string, value: Buffer): Promise<void> {
+    if (this.#nextBatch === undefined || this.#nextBatch.entries.size === BATCH_SIZE) {
+      const entries: Entries = new Map();
+      this.#nextBatch = { entries, written: this.#batches.run(() => this.#writeBatch(entries)) };
+    }
+    this.#nextBatch.entries.set(key, value);
+    return this.#nextBatch.written;
+  }
+
+  async #writeBatch(entries: Entries): Promise<void> {
+    if (this.#nextBatch?.entries === entries) this.#nextBatch = undefined;
+    for (const key of entries.keys()) if (key <= this.#publishesAfter) this.#publishesAfter = KINDS.publish.prefix;
+    await this.#put(entries);
+    this.#publishesUntilPrune -= entries.size;
+    if (this.#publishesUntilPrune > 0) return;
+    this.#publishesUntilPrune = BATCH_SIZE;
+    const oldest = await this.#prune('publish', this.#publishesAfter).catch(() => {}); // a later batch prunes again
+    if (oldest !== undefined) this.#publishesAfter = oldest.slice(0, -1);
+  }
+
+  async #put(entries: Entries): Promise<void> {
+    const puts = { when: [], then: Array.from(entries, ([key, value]) => ({ put: { key, value } })) };
+    await this.#meta.transact(puts).catch((error: unknown) => {
+      // A member that has removed itself loses the write in flight, and then connects to the other members.
+      if (!(error instanceof MetaError) || !['REMOVED', 'OUTCOME_UNKNOWN'].includes(error.code)) throw error;
+      return this.#meta.transact(puts);
+    });
+  }
+
+  /** Deletes the oldest entries beyond the limit. Returns the oldest remaining key. */
+  async #prune(kind: AuditKind, after: string = KINDS[kind].prefix): Promise<string | undefined> {
     const { prefix, entriesMax } = KINDS[kind];
-    const { count, kvs: oldest } = await this.#meta.range({ prefix }, { limit: DELETE_BATCH_SIZE });
-    if (count < entriesMax + DELETE_BATCH_SIZE) return;
-    await this.#meta.transact({ when: [], then: oldest.map(({ key }) => ({ delete: { key } })) });
+    const readOldest = () => this.#meta.range({ prefix }, { after, limit: BATCH_SIZE });
+    let { count, kvs } = await readOldest();
+    // Other nodes add and delete entries too, so each round reads again. The first count bounds the rounds.
+    for (let left = count; Math.min(left, count) >= entriesMax + BATCH_SIZE; left -= BATCH_SIZE) {
+      await this.#meta.transact({ when: [], then: kvs.map(({ key }) => ({ delete: { key } })) });
+      ({ count, kvs } = await readOldest());
+    }
+    return kvs[0]?.key;
   }
 
   /** Returns the latest changes, newest first, before the entry with the id `before`. Errors: MetaError. */

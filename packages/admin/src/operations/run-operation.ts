@@ -53,7 +53,7 @@ function contextOf(
 ): Context<Needs> {
   const author = { who: caller.name, from: caller.address };
   const write = async (what: string, kind?: AuditKind): Promise<void> =>
-    new AuditLog(await services.meta(), services.clock).add({ ...author, what }, kind);
+    AuditLog.of(await services.meta(), services.clock).add({ ...author, what }, kind);
   const audit = (what: string, kind?: AuditKind): Promise<void> =>
     write(what, kind).catch((error: unknown) => {
       const warning = auditWarning(error);
