@@ -1,8 +1,7 @@
 // Measures stored messages that are published over HTTP with a token. The baseline is the same load over MQTT.
 
 import { execFileSync } from 'node:child_process';
-import { Agent, request } from 'node:http';
-import { json } from 'node:stream/consumers';
+import { at } from '@robustmq/stdx/at';
 import { Broker, LAUNCHER, robustmq } from '../brokers.js';
 import { cpuMicroseconds, freePort, pinToClientCore } from '../processes.js';
 import { concurrently, connectPacket, createSession, openClient, publishPacket } from '../raw-clients.js';
@@ -15,8 +14,9 @@ const ROWS = {
   'mqtt 1': { title: 'MQTT, one connection, µs' },
   'mqtt 50': { title: 'MQTT, 50 connections, µs' },
 } as const;
+/** The cost of a request settles only after about 15,000 of them. */
 const LOADS = [
-  { connections: 50, warmup: 8000, messages: 4000 },
+  { connections: 50, warmup: 20_000, messages: 8000 },
   { connections: 1, warmup: 0, messages: 300 },
 ] as const;
 const TOPIC = 'commands/device';
@@ -37,14 +37,12 @@ export async function run({ quick, rounds, earlier }: BenchContext): Promise<Rep
       const port = await freePort();
       const broker = await Broker.start(robustmq([`http.bind=127.0.0.1:${port}`], launcher));
       await createSession(broker.port, 'device', TOPIC);
-      const api = new Api(port);
       const command = ['tokens', 'add', 'bench', '--role', 'admin', '--json', '--data-path', broker.directory];
-      const admin: string = JSON.parse(execFileSync(launcher, command, { encoding: 'utf8' })).token;
+      const admin: string = JSON.parse(execFileSync(launcher, command, { encoding: 'utf8', stdio: 'pipe' })).token;
       const secrets: string[] = [];
-      for (let n = 0; n < tokens; n++)
-        secrets.push(String((await api.post('/api-tokens', admin, { name: `backend${n}`, role: 'operate' })).token));
+      for (let n = 0; n < tokens; n++) secrets.push(await addToken(port, admin, `backend${n}`));
       const senders = {
-        http: (count: number, connections: number) => publishOverHttp(api, secrets, count, connections),
+        http: (count: number, connections: number) => publishOverHttp(port, secrets, count, connections),
         mqtt: (count: number, connections: number) => publishOverMqtt(broker.port, count, connections),
       };
       for (const protocol of ['http', 'mqtt'] as const)
@@ -53,7 +51,6 @@ export async function run({ quick, rounds, earlier }: BenchContext): Promise<Rep
           const us = await cpuMicroseconds([broker.process], () => senders[protocol](scaled(messages), connections));
           samples.recorder(name, round)(`${protocol} ${connections}`, us / scaled(messages));
         }
-      api.agent.destroy();
       await broker.remove();
     });
   const about =
@@ -61,34 +58,34 @@ export async function run({ quick, rounds, earlier }: BenchContext): Promise<Rep
   return { markdown: `### Publishing over HTTP\n\n${about}\n\n${samples.byRow()}`, comparison: samples.comparison() };
 }
 
-class Api {
-  readonly agent = new Agent({ keepAlive: true });
-  readonly #port: number;
-
-  constructor(port: number) {
-    this.#port = port;
-  }
-
-  post(path: string, token: string | undefined, body: object): Promise<{ token?: string; queued?: number }> {
-    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-    const options = { host: '127.0.0.1', port: this.#port, path: `/api/v2${path}`, method: 'POST', headers };
-    return new Promise((resolve, reject) => {
-      const sent = request({ ...options, agent: this.agent }, (response) => {
-        const isAccepted = (response.statusCode ?? 0) < 300;
-        const settle = (answer: unknown) =>
-          isAccepted ? resolve(answer as object) : reject(new Error(JSON.stringify(answer)));
-        json(response).then(settle, reject);
-      });
-      sent.on('error', reject).end(JSON.stringify(body));
-    });
-  }
+/** Returns the secret of a new token with the role operate. */
+async function addToken(port: number, admin: string, name: string): Promise<string> {
+  const response = await fetch(`http://127.0.0.1:${port}/api/v2/api-tokens`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${admin}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ name, role: 'operate' }),
+  });
+  if (!response.ok) throw new Error(await response.text());
+  return ((await response.json()) as { token: string }).token;
 }
 
-const publishOverHttp = (api: Api, tokens: readonly string[], count: number, connections: number): Promise<void> =>
-  concurrently(count, connections, async (index) => {
-    const { queued } = await api.post('/publish', tokens[index % tokens.length], { topic: TOPIC, payload: PAYLOAD });
-    if (queued !== 1) throw new Error('the message was not queued');
+/** The requests are written by hand, because an HTTP client would use as much CPU time as the server. */
+function publishOverHttp(port: number, tokens: readonly string[], count: number, connections: number): Promise<void> {
+  const body = JSON.stringify({ topic: TOPIC, payload: PAYLOAD });
+  const head = `POST /api/v2/publish HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
+  const requests = tokens.map((token) => Buffer.from(`${head}\r\nauthorization: Bearer ${token}\r\n\r\n${body}`));
+  let left = count;
+  return concurrently(connections, connections, async () => {
+    const client = await openClient(port, []);
+    while (left-- > 0) {
+      client.socket.write(at(requests, left % requests.length));
+      let response = '';
+      while (!response.endsWith('}\n')) response += await client.read();
+      if (!response.includes('"queued":1,')) throw new Error(`the message was not queued: ${response.slice(-200)}`);
+    }
+    client.socket.destroy();
   });
+}
 
 function publishOverMqtt(port: number, count: number, connections: number): Promise<void> {
   const packet = publishPacket(TOPIC, 1, Buffer.from(PAYLOAD));

@@ -14,7 +14,7 @@ const SETTLE_MS = 1500;
 export async function run({ quick, rounds, earlier }: BenchContext): Promise<Report> {
   pinToClientCore();
   const sizes = quick ? [2, 20] : [200, 2000];
-  const count = quick ? 100 : 10_000;
+  const count = quick ? 100 : 20_000;
   const rows = Object.keys(FILTERS).flatMap((what) =>
     sizes.map((size) => [`${what} ${size}`, { title: `${size.toLocaleString('en-US')} offline ${what}, µs` }]),
   );
