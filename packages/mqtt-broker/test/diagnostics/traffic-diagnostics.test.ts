@@ -132,6 +132,19 @@ describe('the receivers of a message', () => {
     const { receivers } = admin.receivers({ topicName: 'garden/valve', qos: 1, payloadBytes: 1, publisherId: '' });
     expect(receivers.find(({ clientId }) => clientId === 'logger')?.waiting).toBe(3);
   });
+
+  it('include an offline share group, which keeps no QoS 0 message', async () => {
+    await using server = await TestBroker.start();
+    const worker = await server.connect({ clientId: 'worker', properties: { sessionExpiryInterval: 3600 } });
+    await worker.subscribe('$share/g/jobs/#', { qos: 1 });
+    await worker.disconnect();
+    await server.idle();
+    const fatesAt = (qos: 0 | 1) =>
+      server.running.admin
+        .receivers({ topicName: 'jobs/1', qos, payloadBytes: 1, publisherId: '' })
+        .receivers.map(({ fate }) => fate);
+    expect([fatesAt(1), fatesAt(0)]).toEqual([['away'], ['not kept']]);
+  });
 });
 
 describe('clients', () => {
