@@ -372,7 +372,10 @@ describe('The end of a session', () => {
   });
 
   it('is a takeover if another user causes it', async () => {
-    await start({ hooks: { authenticators: [{ authenticate: ({ username }) => ({ kind: 'accepted', username }) }] } });
+    await start({
+      auth: { sessionTakeover: 'any', anonymous: 'everywhere' },
+      hooks: { authenticators: [{ authenticate: ({ username }) => ({ kind: 'accepted', username }) }] },
+    });
     await offline('backend', 'a', { username: 'ann' });
     await publish(3, ['a']);
     await resume('backend', { username: 'bob' });
