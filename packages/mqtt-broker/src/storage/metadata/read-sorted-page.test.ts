@@ -1,7 +1,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import fc from 'fast-check';
-import { readSortedPage } from './read-sorted-page.js';
+import { containing, readSortedPage } from './read-sorted-page.js';
 
 async function metaWith(names: readonly string[]) {
   const meta = createMemoryMeta();
@@ -39,4 +39,8 @@ it('reads only the keys of a page, and lets other work run during a search', asy
   });
   const itemOf = (name: string) => (name === '3499' ? { hasYielded } : undefined);
   expect(await readSortedPage(meta, 'p/', { limit: 2, itemOf })).toEqual([{ hasYielded: true }]);
+});
+
+it.each(['ΟΔΟΣ', 'οδος', 'οδοσ'])('finds %s at the end of a word and inside one', (search) => {
+  expect(['ΟΔΟΣ', 'ΟΔΟΣΤΡΩΜΑ', 'οδοστρωμα', 'ΟΔΟ'].map(containing(search))).toEqual([true, true, true, false]);
 });

@@ -31,8 +31,8 @@ const runOf = (name: string): string => name.replace(/[\ud800-\uffff].*/s, '\ud7
 
 /** Returns a test for the texts that contain `search`, in any case. */
 export function containing(search = ''): (text: string) => boolean {
-  const wanted = search.toLowerCase();
-  return (text) => text.toLowerCase().includes(wanted);
+  const wanted = search.toUpperCase(); // the lower case of Σ depends on the next letter
+  return (text) => text.toUpperCase().includes(wanted);
 }
 
 /** Later reads may be newer. Errors: MetaError. */
