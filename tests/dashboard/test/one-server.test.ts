@@ -312,6 +312,7 @@ inBrowser('a long list', () => {
       await operator.api('PUT', `/authorization/rules/${name}`, { rules: [`allow all ${name}`] });
     const page = await operator.view('access?of=rules');
     await page.getByLabel('Rule', { exact: true }).fill('allow all needle');
+    expect(await page.getByLabel('Append to rule set').inputValue()).toBe('');
     await page.getByLabel('Append to rule set').fill('long-154');
     expect(await page.getByText('allow all long-154').count()).toBe(0);
     await button(page, 'Add…').click();

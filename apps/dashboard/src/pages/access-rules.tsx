@@ -122,7 +122,8 @@ interface AddRuleProps {
 }
 
 function AddRule({ sets, isWhole, changes }: AddRuleProps): JSX.Element {
-  const [lastName, setLastName] = useState((isWhole ? sets.at(-1)?.name : undefined) ?? NEW_SET);
+  // Only the last set is a safe default. In an earlier one, a new rule would override the rules of later sets.
+  const [lastName, setLastName] = useState(isWhole ? (sets.at(-1)?.name ?? NEW_SET) : '');
   const setWith = async (rule: string, form: FormData): Promise<RuleSetChange> => {
     const name = fieldValue(form, 'name') ?? NEW_SET;
     const before = sets.find((one) => one.name === name) ?? (isWhole ? undefined : await fetchSet(name));
@@ -155,7 +156,7 @@ function RuleTable({ list, paging, changes }: RuleTableProps): JSX.Element {
   const rows = [
     ...list.rulesFromConfigFile
       .map((rule, index) => ({ rule, index, from: undefined }))
-      .filter(({ rule }) => cursors.length === 0 && rule.toLowerCase().includes(search.toLowerCase())),
+      .filter(({ rule }) => cursors.length === 0 && rule.toUpperCase().includes(search.toUpperCase())),
     ...list.items.flatMap((from) => from.rules.map((rule, index) => ({ rule, index, from }))),
   ];
   if (rows.length === 0 && !isFromStart) return <p class="dim">{describeEmptyPage('rules', paging)}</p>;
