@@ -1,7 +1,11 @@
-import { expect, it } from '@jest/globals';
+import { afterEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { Access } from '../../src/access/access.js';
+import type { AclRule } from '../../src/access/acl-rule.js';
 import { AccessStore } from '../../src/index.js';
 import { TestBroker } from '../../src/testing/index.js';
+
+afterEach(() => void jest.restoreAllMocks());
 
 it('lists the clients that new rules would deny or allow', async () => {
   const meta = createMemoryMeta();
@@ -51,4 +55,32 @@ it('lists the clients that new rules would deny or allow', async () => {
   // The preview has changed nothing.
   sensor.publish({ topicName: 'garden/valve', payload: 'open' });
   expect(await logger.receive('publish')).toMatchObject({ topicName: 'garden/valve' });
+});
+
+it.each(['previewPermissions', 'previewRules'] as const)('%s reads few changed rules for each client', async (kind) => {
+  await using at = await TestBroker.start({ auth: { acl: { rules: ['allow all plant/shared/#'] } } });
+  const rules = Array.from({ length: 1000 }, (_, i) => `allow subscribe client=pump${i} firmware/${i}/#`);
+  let reads = 0;
+  const counting: ProxyHandler<AclRule> = {
+    get: (rule, field) => {
+      reads++;
+      return Reflect.get(rule, field);
+    },
+  };
+  const { rulesWith } = Access.prototype;
+  jest.spyOn(Access.prototype, 'rulesWith').mockImplementation(function (this: Access, ...args) {
+    const { acl, changed } = rulesWith.apply(this, args);
+    return { acl, changed: changed.map((rule) => new Proxy(rule, counting)) };
+  });
+  const readsWith = async (clientId: string): Promise<number> => {
+    await (await at.connect({ clientId })).subscribe('plant/#'); // partly readable
+    reads = 0;
+    const { access } = at.running;
+    await (kind === 'previewRules'
+      ? access.previewRules('fleet', rules)
+      : access.previewPermissions({ name: 'fleet', rules }, 10));
+    return reads;
+  };
+  const withOne = await readsWith('pump1');
+  expect((await readsWith('pump2')) - withOne).toBeLessThan(rules.length / 2);
 });
