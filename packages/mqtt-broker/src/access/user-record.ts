@@ -107,6 +107,10 @@ export function withGrants(record: Buffer, { role, claims }: Pick<UserRecord, 'r
 export const claimsOf = (record: Buffer | undefined): Claims | undefined =>
   record?.includes('"claims"') ? claimsFrom(fieldsOf(record).claims) : undefined;
 
+/** Parses only a record that may have a role, because this runs for every connection after a revocation. */
+export const roleIn = (record: Buffer | undefined): UserRole | undefined =>
+  record?.includes('"role"') ? decodeUser(record).role : undefined;
+
 /**
  * A marker that is written just before a user is deleted, so that brokers leave the user's connections open. Brokers
  * see the marker before the deletion. It has no hash, so no password matches it.

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from '@jest/globals';
+import { afterAll, expect, it, jest } from '@jest/globals';
 import { SignJWT } from 'jose';
 import type { AuthOptions } from '../../src/access/auth-options.js';
 import { hashGeneratedPassword } from '../../src/access/password-hash.js';
@@ -190,4 +190,15 @@ it('the users with one value of a claim share an account', async () => {
   for (const [name, tenant] of Object.entries({ a1: 'a', b1: 'b', a2: 'a' }))
     codes.push((await test.open().connect({ clientId: name, ...(await addUser(test, name, { tenant })) })).reasonCode);
   expect(codes).toEqual([0, 0, 0x97]);
+});
+
+it('decodes no record of another connected user when the claims of one user change', async () => {
+  await using test = await start();
+  for (const name of ['pump', 'valve', 'meter'])
+    await test.connect({ clientId: name, ...(await addUser(test, name, { tenant: `of-${name}` })) });
+  const parse = jest.spyOn(JSON, 'parse');
+  await setClaims(test, { tenant: 'globex' });
+  const texts = parse.mock.calls.map(([text]) => text);
+  parse.mockRestore();
+  expect(texts.filter((text) => /of-(valve|meter)/.test(text))).toEqual([]);
 });
