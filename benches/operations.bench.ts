@@ -5,6 +5,7 @@ import type { BenchContext, Report } from './section.js';
 /** `--scenarios` selects among these names. */
 const SUBJECTS: Readonly<Record<string, () => Promise<{ run(context: BenchContext): Promise<Report> }>>> = {
   listings: () => import('./operations/listings.js'),
+  access: () => import('./operations/access.js'),
   commands: () => import('./operations/commands.js'),
   'http-publish': () => import('./operations/http-publish.js'),
   metadata: () => import('./operations/metadata.js'),

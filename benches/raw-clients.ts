@@ -50,7 +50,7 @@ function packet(firstByte: number, parts: readonly Buffer[], restBytes = 0): Buf
 const u16 = (value: number): Buffer => Buffer.from([value >> 8, value & 0xff]);
 
 function text(value: string): Buffer {
-  return Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
+  return Buffer.concat([u16(Buffer.byteLength(value)), Buffer.from(value)]);
 }
 
 /** A connection whose reads fail when the broker closes it. */
