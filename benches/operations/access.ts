@@ -48,7 +48,7 @@ const TENANTS = 20;
 const MESSAGES_PER_DEVICE = 10;
 const REPEATS = 3;
 /** A change is followed by work in the background, such as the check of all subscriptions. */
-const IDLE = { windowMs: 60, microsecondsMax: 1500 } as const;
+const IDLE = { windowMs: 20, microsecondsMax: 1000 } as const;
 
 const PASSWORD = 'pässwörd';
 const LEVELS = 'größe/温度/halle-7/linie-3/zelle-12/achse-4/motor/lager/außen';
