@@ -78,7 +78,12 @@ export async function run({ quick, rounds, earlier, scratch }: BenchContext): Pr
       );
   const growth = NAMES.map((name) => `- ${STEPS[name]}: ${samples.quotient(`${name} large`, `${name} small`)}`);
   return {
-    markdown: [samples.byRow(), 'The cost with ten times the devices and users:', growth.join('\n')].join('\n\n'),
+    markdown: [
+      '### Changes of access',
+      samples.byRow(),
+      'The cost with ten times the devices and users:',
+      growth.join('\n'),
+    ].join('\n\n'),
     comparison: samples.comparison(),
   };
 }

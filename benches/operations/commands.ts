@@ -61,7 +61,7 @@ export async function run({ quick, rounds, earlier, scratch }: BenchContext): Pr
     };
     await attempt('commands', work, ROUND_TIMEOUT_MS);
   }
-  return { markdown: samples.byRow(), comparison: samples.comparison() };
+  return { markdown: `### Commands\n\n${samples.byRow()}`, comparison: samples.comparison() };
 }
 
 /** Runs a command, and returns the CPU time of all its processes. */

@@ -55,7 +55,7 @@ export async function run({ quick, rounds, earlier, scratch }: BenchContext): Pr
     (name) => `- ${LISTINGS[name].title}: ${samples.quotient(`${name} large`, `${name} small`)}`,
   );
   return {
-    markdown: [samples.byRow(), 'The cost with ten times the items:', growth.join('\n')].join('\n\n'),
+    markdown: ['### Listings', samples.byRow(), 'The cost with ten times the items:', growth.join('\n')].join('\n\n'),
     comparison: samples.comparison(),
   };
 }

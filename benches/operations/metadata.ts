@@ -82,7 +82,7 @@ export async function run({ quick, rounds, earlier }: BenchContext): Promise<Rep
       },
       ROUND_TIMEOUT_MS,
     );
-  return { markdown: samples.byRow(), comparison: samples.comparison() };
+  return { markdown: `### Metadata writes\n\n${samples.byRow()}`, comparison: samples.comparison() };
 }
 
 async function start(name: string, program: MetaProgram): Promise<Server> {
