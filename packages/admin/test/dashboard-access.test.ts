@@ -124,3 +124,20 @@ it('lists who changed what, newest first, without rejected changes', async () =>
     { user: 'admin', message: 'added the user ann, who has the role view' },
   ]);
 });
+
+it('adds a full batch of users, each with a hash and its own claims', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const usernames = Array.from({ length: 1000 }, (_, i) => `pump${i}`);
+  const claimsOf = (name: string) => Object.fromEntries(Array.from({ length: 15 }, (_, i) => [`claim${i}`, name]));
+  const body = {
+    usernames,
+    hashes: usernames.map((salt) => ({ hash: 'ab'.repeat(32), salt })),
+    hashAlgorithm: { name: 'sha256', saltPosition: 'suffix' },
+    claims: usernames.map(claimsOf),
+  };
+  expect(await api.ask('/user-batches', { body })).toMatchObject({ status: 200 });
+  expect((await api.ask('/users/pump999')).body).toMatchObject({ hasPassword: true, claims: claimsOf('pump999') });
+  const tooMany = { usernames, claims: Array(10_000).fill({ a: 'b' }) };
+  expect(await api.ask('/user-batches', { body: tooMany })).toMatchObject({ status: 413 });
+});

@@ -12,7 +12,7 @@ type Query = Readonly<Record<string, string | string[]>>;
 const BODY_BYTES_MAX = MiB;
 /**
  * Limits on the number of fields and items. Parsing and validation block the event loop, and their cost depends more on
- * these counts than on the body size. No route needs more than a dozen fields or 10,000 list items.
+ * these counts than on the body size. A route that needs more fields sets `bodyFieldsMax`.
  */
 const FIELDS_MAX = 256;
 const ITEMS_MAX = 20_000;
@@ -48,7 +48,7 @@ export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: Incom
 }
 
 /** Errors: UNSUPPORTED_MEDIA_TYPE, REQUEST_TOO_LARGE, INVALID_REQUEST. */
-export async function jsonBody(request: IncomingMessage): Promise<unknown> {
+export async function jsonBody(request: IncomingMessage, fieldsMax = FIELDS_MAX): Promise<unknown> {
   const { headers } = request;
   const isEmpty = headers['content-length'] === '0' || (!headers['content-length'] && !headers['transfer-encoding']);
   if (isEmpty) return {};
@@ -58,7 +58,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
       'The body must be JSON, with the header content-type: application/json.',
     );
   const text = decodeBody(await readBody(request));
-  checkStructure(text);
+  checkStructure(text, fieldsMax);
   try {
     return JSON.parse(text);
   } catch {
@@ -101,7 +101,7 @@ function decodeBody(body: Buffer): string {
 }
 
 /** Limits the size of the JSON structure by counting punctuation outside strings. Errors: REQUEST_TOO_LARGE. */
-function checkStructure(text: string): void {
+function checkStructure(text: string, fieldsMax: number): void {
   let fields = 0;
   let items = 0;
   let isInString = false;
@@ -111,10 +111,10 @@ function checkStructure(text: string): void {
     else if (isInString) i += character === '\\' ? 1 : 0;
     else if (character === ',') items++;
     else if (character === ':' || character === '[' || character === '{') fields++;
-    if (fields > FIELDS_MAX || items > ITEMS_MAX)
+    if (fields > fieldsMax || items > ITEMS_MAX)
       throw new OperationError(
         'REQUEST_TOO_LARGE',
-        `The body exceeds the limit of ${FIELDS_MAX} fields, objects and lists, or ${ITEMS_MAX} items.`,
+        `The body exceeds the limit of ${fieldsMax} fields, objects and lists, or ${ITEMS_MAX} items.`,
       );
   }
 }

@@ -95,6 +95,8 @@ export interface Operation<
    * apply `precondition` of their context.
    */
   readonly hasRevision?: boolean;
+  /** Replaces the default limit on the fields, objects and lists of an HTTP body. */
+  readonly bodyFieldsMax?: number;
   /** The minimum role. */
   readonly role: Role;
   readonly needs: Level;
