@@ -84,3 +84,17 @@ it.each(['previewPermissions', 'previewRules'] as const)('%s reads few changed r
   const withOne = await readsWith('pump1');
   expect((await readsWith('pump2')) - withOne).toBeLessThan(rules.length / 2);
 });
+
+it('names a denied part of a subscription, also behind many rules for other clients', async () => {
+  const meta = createMemoryMeta();
+  await using at = await TestBroker.start({ meta });
+  const { access } = at.running;
+  const allowed = ['allow subscribe client=logger plant/a/#', 'allow subscribe client=logger plant/b/#'];
+  await new AccessStore(meta).setRules('fleet', allowed);
+  await at.idle();
+  await (await at.connect({ clientId: 'logger' })).subscribe('plant/#');
+  const others = Array.from({ length: 1000 }, (_, i) => `allow subscribe client=pump${i} plant/${i}/#`);
+  const rules = [...others, 'deny subscribe client=logger plant/a/secret', ...allowed];
+  const { lost } = await access.previewPermissions({ name: 'fleet', rules }, 10);
+  expect(lost).toMatchObject([{ clientId: 'logger', topic: 'plant/a/secret', was: 'allow', becomes: 'deny' }]);
+});
