@@ -46,7 +46,7 @@ it('a user is limited to 10,000 publishes per second', () => {
 it('refuses a publish while 56 are in progress, and still answers other requests', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
-  expect(await statusesOf(60, () => publish(api, { topic: 'a/#' }))).toEqual([400]); // a refusal frees its place
+  expect(await statusesOf(60, () => publish(api, { topic: 'a/#' }))).toEqual([400]); // invalid ones do not stay in flight
   const started = jest.spyOn(api.broker.running, 'publishAndReport');
   const device = await api.broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
   await device.subscribe('valve', { qos: 1 });
