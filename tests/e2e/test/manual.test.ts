@@ -236,6 +236,7 @@ it('Configure: check and print', async () => {
   await reader.type('docs/configure.md', setVariable);
   const own = { 'robust-server config': `${setVariable}; robust-server config` }; // each command has its own shell
   expect(await reader.type('docs/configure.md', 'robust-server config check', { own })).toContain('is valid');
+  expect(await reader.type('docs/upgrade.md', 'robust-server config check')).toContain('is valid');
   expect(await reader.type('docs/configure.md', 'robust-server config print', { own })).toContain('\ndata_path = ');
   await reader.type('docs/configure.md', 'robust-server config print >');
   expect(await readFile(join(directory, 'new-server.toml'), 'utf8')).toContain('\n# node_id = 1');
