@@ -65,11 +65,18 @@ export const releaseNotes = (root) =>
     .map(([heading, lines]) => `### ${heading}\n\n${lines.map((line) => `- ${line}\n`).join('')}\n`)
     .join('');
 
-/** Returns the names that the next release removes with an upgrade step. The tests of released names excuse these. */
+/** Until a changeset is added, the sources are the last release, whose changes are in the changelog. */
+function removals(root) {
+  if (pendingChangesets(root).length > 0) return pendingChanges(root).get('Removed');
+  const [, lastRelease] = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').split(/^## /m);
+  return lastRelease
+    .split(/^### /m)
+    .flatMap((part) => (part.startsWith('Removed\n') ? part.match(/(?<=^- ).+/gm) : []));
+}
+
+/** Returns the names that were removed since the previous release, with an upgrade step. The tests of released names excuse these. */
 export const removedNames = (root) =>
-  pendingChanges(root)
-    .get('Removed')
-    .flatMap((change) => [...REMOVAL.exec(change)[1].matchAll(/`([^`]+)`/g)].map(([, name]) => name));
+  removals(root).flatMap((change) => [...REMOVAL.exec(change)[1].matchAll(/`([^`]+)`/g)].map(([, name]) => name));
 
 /** Consumes the changesets, and returns the new version. */
 export function applyChangesets(root) {

@@ -85,6 +85,7 @@ it('changesets become the next version in every file that names it, and a sectio
   const { removedNames } = await import(join(repositoryRoot, 'scripts/distribution/versioning.mjs'));
   expect(removedNames(copy)).toEqual(['a.b', '--c']);
   expect(runVersioning('applyChangesets', copy)).toMatchObject({ status: 0 });
+  expect(removedNames(copy)).toEqual(['a.b', '--c']); // the upgrade guide still names them
 
   const mention = (of: string) =>
     new RegExp(`(version"?: "?|VERSION = ['"]|robust[\\w-]*[-_ ])${of.replaceAll('.', '\\.')}`, 'i');
