@@ -98,11 +98,20 @@ const sessionOwner: Check = (installation) =>
     text: `a client id belongs to the user of its session. If devices change their user names, ${add('mqtt.auth.session_takeover = "any"', installation)}`,
   };
 
-const readOnlyUsers: Check = ({ facts }) =>
-  Array.from(facts?.barredUsers ?? [], ([name, ids]) => ({
-    text: `the user ${JSON.stringify(name)} has the role view or read, so its MQTT and Kafka clients need an allow rule. If it has any, add such a rule, or give them another user`,
+function deniesByDefault({ loaded, facts }: Installation): boolean {
+  const { rules, default: byDefault } = loaded.config.mqtt.acl;
+  return byDefault === 'deny' || (byDefault !== 'allow' && (rules.length > 0 || facts?.hasStoredRules === true));
+}
+
+const readOnlyUsers: Check = (installation) => {
+  const step = deniesByDefault(installation)
+    ? 'add such a rule, or give them another user'
+    : 'give them a user without that role. A first access rule would deny all other clients what no rule allows, and delete their queued messages';
+  return Array.from(installation.facts?.barredUsers ?? [], ([name, ids]) => ({
+    text: `the user ${JSON.stringify(name)} has the role view or read, so its MQTT and Kafka clients need an allow rule. If it has such clients, ${step}`,
     refuses: ids.length > 0 && `the clients ${nameClients(ids)}`,
   }));
+};
 
 /** `config check` itself fails for a node's own file. */
 const tokenAudience: Check = (installation) => {
@@ -127,10 +136,7 @@ const tokenNames: Check = (installation) => {
 };
 
 const bridgeState: Check = (installation) => {
-  const { loaded, facts } = installation;
-  const { rules, default: byDefault } = loaded.config.mqtt.acl;
-  const denies = byDefault === 'deny' || (byDefault !== 'allow' && (rules.length > 0 || facts?.hasStoredRules));
-  if (!denies || facts?.hasUnallowedBridgeState === false) return false;
+  if (!deniesByDefault(installation) || installation.facts?.hasUnallowedBridgeState === false) return false;
   return {
     text: `the state of another broker's bridge needs a rule. If you use it, add the access rule: allow publish $SYS/broker/connection/\${clientid}/state`,
   };
