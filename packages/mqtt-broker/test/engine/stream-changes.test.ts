@@ -1,10 +1,11 @@
 // Adding, changing and removing streams while brokers run.
 
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { MemoryShardStorage, MemoryShards, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import type { EngineOptions } from '../../src/engine/contract/engine-options.js';
 import { BRIDGE_QUEUES_PREFIX } from '../../src/protocol/bridge-session-interface.js';
 import type { ConsumeOptions } from '../../src/publishing/streams/in-process-consumers.js';
+import { Session } from '../../src/sessions/state/session.js';
 import { Cluster, type Life } from '../support/cluster-fixture.js';
 import { durable } from '../support/engine-fixture.js';
 
@@ -180,6 +181,24 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
     const moved = await cluster.connect(a, durable('reader'));
     await cluster.pass(100);
     expect([...reader.payloads, ...moved.payloads]).toEqual([...'01234']);
+  });
+
+  it('a replay follows a rename that happens while its restart fails', async () => {
+    const [a, b] = await start(nodes, { streams: LOGS });
+    const reader = await cluster.connect(a, durable('reader'));
+    reader.subscribe('$replay/earliest/logs/1');
+    await cluster.pass(100);
+    await publish(b, 'logs/1', 'before');
+    let fail = (_: Error) => {};
+    jest.spyOn(Session.prototype, 'saveSubscriptions').mockReturnValueOnce(new Promise((_, reject) => (fail = reject)));
+    reader.subscribe('$replay/earliest/logs/1');
+    await cluster.pass(100);
+    await reload(['more logs/#']);
+    fail(new Error('the metadata cannot be reached'));
+    await cluster.pass(100);
+    await publish(b, 'logs/1', 'after');
+    await cluster.pass(1_000);
+    expect(reader.payloads).toEqual(['before', 'after']);
   });
 
   it('a replay finishes a renamed stream after its broker has restarted, and only once', async () => {

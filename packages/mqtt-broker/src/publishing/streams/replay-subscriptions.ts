@@ -265,6 +265,7 @@ export class ReplaySubscriptions {
     // The restart failed, so restore the previous replay. Otherwise every attempt would resend the whole stream.
     this.#unregister(existing);
     this.#register(replaced);
+    this.#adoptStreams(replaced); // they may have changed during the restart
     this.#wake(replaced);
     await this.#storeCursor(replaced, existing);
   }
@@ -427,15 +428,17 @@ export class ReplaySubscriptions {
   }
 
   onStreamsChanged(): void {
-    for (const replay of [...this.#byShard.values()].flatMap(({ all }) => [...all])) {
-      replay.unfollow();
-      // What a stream had deleted before it became the replay's is no loss.
-      const { shard } = this.#deps.streams.covering(replay.filter) ?? replay;
-      if (shard !== replay.shard) replay.resumeAtLeast({ shard, offset: at(this.#deps.reader.logStarts, shard) });
-      this.#selectStream(replay);
-      this.#trackLag(replay);
-      replay.session.durable?.onReplayMoved();
-    }
+    for (const replay of [...this.#byShard.values()].flatMap(({ all }) => [...all])) this.#adoptStreams(replay);
+  }
+
+  #adoptStreams(replay: ReplayCursor): void {
+    replay.unfollow();
+    // What a stream had deleted before it became the replay's is no loss.
+    const { shard } = this.#deps.streams.covering(replay.filter) ?? replay;
+    if (shard !== replay.shard) replay.resumeAtLeast({ shard, offset: at(this.#deps.reader.logStarts, shard) });
+    this.#selectStream(replay);
+    this.#trackLag(replay);
+    replay.session.durable?.onReplayMoved();
   }
 
   /** Moves a client's replay to the oldest stream with unread messages, once its client has acknowledged the rest. */
