@@ -235,6 +235,16 @@ it.each([
   expect(await received(test, reader)).toEqual(kept);
 });
 
+it("the end of anonymous access gives no user's rights to an anonymous will or delayed message", async () => {
+  await using test = await start({ anonymous: 'loopback', users: USERS, acl: { rules: [OFFICE, 'allow all a/#'] } });
+  const office = await withPassword(test, 'office');
+  await office.subscribe('#');
+  await publish(await test.connect(willOn('a/will')), '$delayed/5/a/late');
+  await reload(test, { users: USERS, acl: { rules: [OFFICE] } });
+  await test.advance('6s');
+  expect(await received(test, office)).toEqual([]);
+});
+
 it('a reload that cannot open a login changes nothing', async () => {
   await using test = await start(OPEN);
   const device = await withToken(test);
