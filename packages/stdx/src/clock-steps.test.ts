@@ -120,6 +120,15 @@ it('does not age the data of an unset clock, whose substitute was ahead of the t
   expect(timeAgo(next, HOUR)).toBe(correctMs + 60_000);
 });
 
+it('does not age the data of an unset clock that is then set to a time before its substitute', () => {
+  const correctMs = Date.UTC(2026, 3, 11);
+  const clock = new ManualClock({ wallTimeMs: DAY });
+  clock.steps.follow({ wallTime: () => correctMs + 21 * DAY });
+  const stampMs = clock.wallTime();
+  clock.setWallTime(correctMs);
+  expect(timeAgo(clock, HOUR)).toBeLessThan(stampMs);
+});
+
 describe('systemClock', () => {
   afterEach(() => void jest.restoreAllMocks());
 

@@ -188,7 +188,7 @@ export function steppedSince(steps: readonly ClockStep[], stampMs: number, nowMs
 export function cutoffOf(steps: readonly ClockStep[], ageMs: number, nowMs: number): number {
   let sumMs = 0;
   let limitMs = Number.POSITIVE_INFINITY;
-  for (const { atMs, byMs, withinMs = 0, lowestMs = 0 } of steps.toReversed()) {
+  for (const { atMs, byMs, withinMs = 0, lowestMs = 0 } of endingBy(steps, nowMs).toReversed()) {
     if (atMs + sumMs > nowMs + CLOCK_SKEW_MS_MAX) continue;
     if (nowMs - ageMs - sumMs >= atMs) break;
     limitMs = Math.min(limitMs, atMs - withinMs); // newer data can have timestamps from here on
