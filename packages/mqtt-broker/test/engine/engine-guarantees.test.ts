@@ -241,6 +241,7 @@ describe('wills', () => {
     expect((await run.meta.range({ prefix: 'mqtt/' })).kvs.map(({ key }) => key)).toEqual([
       'mqtt/default/sessions/watcher',
       'mqtt/default/subs/watcher/0',
+      'mqtt/default/uptime',
     ]);
   });
 
@@ -294,10 +295,11 @@ describe('a session that ends while metadata or storage is failing', () => {
     await first.drop();
     await settle();
     run.metaClient.answers = 'given';
-    expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(1);
+    const keys = async () => (await run.meta.range({ prefix: 'mqtt/' })).kvs.map(({ key }) => key);
+    expect(await keys()).toEqual(['mqtt/default/sessions/c', 'mqtt/default/uptime']);
     const second = await run.connect({ clientId: 'c', will });
     await second.disconnect();
-    expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(0);
+    expect(await keys()).toEqual(['mqtt/default/uptime']);
   });
 
   it('publishes its will as soon as storage accepts it', async () => {

@@ -152,7 +152,7 @@ describe('a persistent session', () => {
     client.subscribe('a');
     await settle();
     await client.drop();
-    expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(2); // its record and its subscription
+    expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(3); // its record, its subscription and the uptime
     await run.clock.advanceAndSettle(59_000);
     expect(run.engine.stats.sessions).toBe(1);
     await run.clock.advanceAndSettle(2_000);

@@ -189,6 +189,24 @@ describe('queues [alone: days pass]', () => {
     expect(await received()).toEqual(expected);
   });
 
+  it('survive a crash in the first minute between two boots with a clock that is ahead', async () => {
+    const key = 'mqtt/default/uptime';
+    await boot(START_MS + 21 * DAY);
+    (await test.connect()).publish({ topicName: 'boot', payload: 'stored', qos: 1, retain: true });
+    await test.advance('1s');
+    clock.setWallTime(START_MS);
+    await fillQueues();
+    const stored = await stores.meta.get(key);
+    await test.broker.close();
+    // A crash would not have stored the uptime.
+    await stores.meta.transact({
+      when: [],
+      then: [stored ? { put: { key, value: stored.value } } : { delete: { key } }],
+    });
+    await boot(START_MS + 21 * DAY + MINUTE);
+    expect(await received()).toEqual(KEPT);
+  });
+
   it('survive a downtime in which the maximum expiry is raised', async () => {
     await boot(START_MS);
     await fillQueues();

@@ -52,8 +52,8 @@ export class Uptime {
     const found = entry ? decodeHistory(entry.value) : await estimate();
     if (entry && !found) deps.logger.warn('the stored uptime is unreadable: sessions and queues age from now');
     const uptime = new Uptime(deps, found ?? { uptimeMs: 0, runs: [[0, Math.floor(deps.clock.wallTime())]], ends: {} });
-    // After new writes, a second estimate would take the downtime for uptime.
-    if (!entry && uptime.graceLeftMs > 0) await uptime.#save();
+    // After a crash, a second estimate would take the downtime, or the error of a clock, for uptime.
+    if (!entry) await uptime.#save();
     return uptime;
   }
 
