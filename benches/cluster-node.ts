@@ -34,7 +34,9 @@ export class ClusterNode {
     const [mqtt, http, probe] = [await freePort(), await freePort(), await freePort()];
     const ports = { mqtt, http, probe, grpc: voters[id - 1] ?? (await freePort()) };
     const peers = voters.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`);
-    return new ClusterNode(ports, [`node_id=${id}`, 'mqtt.listeners.ws.bind=off', ...peers, ...settings], launcher);
+    // CLUSTER_ACCESS uses TLS, which an earlier build may not have by default.
+    const own = [`node_id=${id}`, 'mqtt.listeners.ws.bind=off', 'grpc.tls.from_secret=true'];
+    return new ClusterNode(ports, [...own, ...peers, ...settings], launcher);
   }
 
   get process(): ChildProcess {
