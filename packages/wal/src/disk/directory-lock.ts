@@ -153,7 +153,10 @@ async function removeDeadLocks({ given, directory, name, isShared, clock }: Cont
 
 async function removeLocks(directory: string, locks: readonly LockFile[]): Promise<void> {
   for (const other of locks) {
-    await fs.promises.rm(path.join(directory, other.name), { force: true });
+    // Not rm(): on Node 20, its lstat() of a socket keeps the next import from resolving links, such as those of pnpm.
+    await fs.promises.unlink(path.join(directory, other.name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+    });
     if (other.lease) await fs.promises.rm(other.lease.directory, { recursive: true, force: true });
   }
 }
