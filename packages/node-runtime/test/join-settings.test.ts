@@ -101,6 +101,12 @@ it('a missing secret and the sample of the manual are refused, and plaintext mus
   expect(await tlsOf(`grpc.secret=${OLD}`, 'grpc.tls.from_secret=false')).toBeUndefined();
 });
 
+it('with explicit ids, the refusal of the sample secret names the upgrade step, which passes', async () => {
+  const sample = ['meta.peers.1=127.0.0.1:1228', 'grpc.secret=replace-this-with-a-long-random-text'];
+  await expect(loadClusterTls(load(...sample).config)).rejects.toThrow('set grpc.tls.from_secret = false');
+  expect(await loadClusterTls(load(...sample, 'grpc.tls.from_secret=false').config)).toBeUndefined();
+});
+
 it('a node that has joined asks for the secret of its cluster, and does not advise a new one', async () => {
   const own = { node_id: 1, address: 'a:1228', is_detected: false, is_founder: true, peers: { 1: 'a:1228' } };
   const record = { id: randomUUID(), cluster_name: 'plant', list: ['a:1228'], from_secret: true };

@@ -131,9 +131,14 @@ export function assertClusterSecret({
         ? "the secret of the cluster is required, because this node has joined one: set ROBUSTMQ_GRPC__SECRET to the value with which its nodes were started, or pass the node's configuration file with --config"
         : 'the secret of the cluster is required: set ROBUSTMQ_GRPC__SECRET or grpc.secret to the same value on every node. If the cluster has no secret yet, generate one: openssl rand -hex 32',
     );
+  // 0.14.0 accepted the sample with explicit ids, and a node with a new secret could not reach the running ones.
+  const upgradeStep =
+    join === undefined
+      ? '. To upgrade a cluster that already runs with it, first set grpc.tls.from_secret = false on every node, and rotate the secret afterwards'
+      : '';
   if (tls.from_secret && (secret === SAMPLE_SECRET || additional_secret === SAMPLE_SECRET))
     throw new RuntimeError(
       'CONFIG_INVALID',
-      "the secret is the sample text of the manual, so anyone could derive the cluster's certificates. Generate one: openssl rand -hex 32",
+      `the secret is the sample text of the manual, so anyone could derive the cluster's certificates. Generate one: openssl rand -hex 32${upgradeStep}`,
     );
 }
