@@ -73,6 +73,33 @@ afterEach(cleanUp);
     TIMEOUT_MS,
   );
 
+  it(
+    'with the state of a bridge names its rule, although other rules mention $SYS',
+    async () => {
+      await using files = await ServingTogether.prepare([1]);
+      const dataPath = files.pathOf(1);
+      const address = `127.0.0.1:${await freePort()}`;
+      const others = ['allow all user=admin $SYS/#', 'allow subscribe $SYS/broker/connection/+/state'];
+      const withRules = (...rules: string[]) => ({ 'mqtt.acl.rules': JSON.stringify([...others, ...rules]) });
+      const old = new ServerProcess({
+        launcher,
+        dataPath,
+        set: { 'mqtt.listeners.tcp.bind': address, ...withRules() },
+      });
+      await old.ready();
+      const bridge = await connect(`mqtt://${address}`, { clientId: 'shed' });
+      await bridge.publishAsync('$SYS/broker/connection/shed/state', '1', { qos: 1, retain: true });
+      const rule = `allow publish $SYS/broker/connection/\${clientid}/state`;
+      expect((await check(dataPath, withRules())).text).toContain(rule);
+      expect(await check(dataPath, withRules(rule))).toMatchObject({
+        code: 0,
+        text: expect.not.stringContaining(rule),
+      });
+      await old.end();
+    },
+    TIMEOUT_MS,
+  );
+
   (spawnSync('kcat', ['-V']).error ? it.skip : it)(
     'with a local Kafka consumer names it before the first user, and then fails the check',
     async () => {
