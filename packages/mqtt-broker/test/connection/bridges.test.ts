@@ -40,7 +40,7 @@ describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (versi
     client.link.cut();
     await broker.idle();
     expect(seen).toEqual([]);
-    expect(warnings).toContainEqual(expect.stringMatching(/without its will.*allow publish .*\/state/));
+    expect(warnings).toContainEqual(expect.stringMatching(/without its will.*reconnect.*allow publish .*\/state/));
   });
 
   it('retains its state for later subscribers, also across a broker restart', async () => {

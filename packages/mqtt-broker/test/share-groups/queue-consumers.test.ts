@@ -23,7 +23,7 @@ it('A queue admits only its consumers, under any filter and after a restart', as
   for (const client of [await logIn(test, 'ann'), await test.connect()])
     expect(await client.subscribe(filters, { qos: 1 })).toMatchObject({
       reasonCodes: [0x87, 0x87, 1, 1],
-      properties: { reasonString: expect.stringContaining('is not among the consumers of the queue q') },
+      properties: { reasonString: expect.stringMatching(/not among the consumers of the queue q.*option consumers/) },
     });
   expect((await (await logIn(test, 'worker')).subscribe(QUEUE, { qos: 1 })).reasonCodes).toEqual([1]);
 });
