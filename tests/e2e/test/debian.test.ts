@@ -95,7 +95,9 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     const refusal =
       await root.run(`cp ${CONFIG} /tmp/valid.toml && printf '[start]\\ndeadline_ms = 1000\\n' >> ${CONFIG}
       dpkg-reconfigure robustmq 2>&1; cat /tmp/valid.toml > ${CONFIG}`);
-    expect(refusal).toMatch(/write deadline = "1s" in \[start\].*the server was not restarted.*backups may fail/s);
+    expect(refusal).toMatch(
+      /write deadline = "1s" in \[start\].*the server was not restarted.*backups may fail.*dpkg-reconfigure robustmq/s,
+    );
     expect(await root.run(SERVER_PID)).toBe(upgraded);
 
     await root.run('systemctl stop robustmq');
