@@ -3,6 +3,7 @@
 import { request } from 'node:http';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { newCode } from '../src/http-api/login-sessions.js';
 import { jsonText } from '../src/http-api/sanitize-json-response.js';
 import { AuditLog } from '../src/operations/audit-log.js';
@@ -93,6 +94,15 @@ it.each(['GET /clients', 'POST /login', 'DELETE /client?id=plain&session=true'])
     expect(await get('/clients/plain')).toMatchObject({ connected: true });
   },
 );
+
+it('logs a request to another version of the API, because a script may not show the response', async () => {
+  const lines: unknown[][] = [];
+  const log = { ...nullLogger, info: (...line: unknown[]) => void lines.push(line) };
+  await using own = await DashboardFixture.start({ prepare: (node) => Object.assign(node.log, { child: () => log }) });
+  lines.length = 0;
+  for (const path of ['/mistyped', '/../v1/clients?search=secret']) await own.ask(path);
+  expect(lines).toMatchObject([[{ path: '/api/v1/clients' }, expect.stringContaining('/api/v2')]]);
+});
 
 it('does not apply a POST with dryRun in its body', async () => {
   const { body } = await api.ask('/authorization/rules', {
