@@ -70,3 +70,24 @@ it('settles a retry that the log has lost, which the backlog records', async () 
   expect(record.mock.calls).toEqual([]);
   expect([settle.mock.calls.length, queue.counts.retrying]).toEqual([1, 0]);
 });
+
+it('leaves memory for other ordered groups, whose other keys pass a busy one', () => {
+  const clock = new ManualClock();
+  const node = { isPaused: false, bufferedBytes: 0, scheduled: 0, ...nodeLimitsOf(32 * MiB) };
+  const inboxes = { canTake: () => true, offer: () => 'taken' };
+  const deps = { clock, inboxes, options: {}, jobMemory: { copier: new TightCopier(clock) } };
+  const job = { topicName: 't', payload: Buffer.alloc(2000), qos: 1 };
+  /** Returns how many jobs a further group takes while the first one of their key is running. */
+  const takenByNextGroup = () => {
+    const name = { group: 'g', filter: 't' };
+    const group = new SharedGroup(name, createShareStrategy('hash_topic', createPrng(1)));
+    group.set({ session: { clientId: 'w', isConnected: true }, qos: 1 } as never);
+    const queue = new GroupQueue({ name, group, assign: () => {}, settle: () => {} } as never, deps as never, node);
+    queue.configure({ group: 'g', strategy: 'hash_topic', retryDelayMs: 1000 });
+    let offset = 0;
+    while (queue.offer(new OutgoingMessage(job as never, 0, 'own'), { shard: 0, offset }) === 'taken') offset++;
+    return offset;
+  };
+  expect(Math.min(...Array.from({ length: 5 }, takenByNextGroup))).toBeGreaterThan(100);
+  expect(node.bufferedBytes).toBeLessThan(node.bufferedBytesMax);
+});

@@ -227,7 +227,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** The other `archiving` messages. */
   readonly #waitingDeadLetters: WaitingDeadLetters;
   /** What counts towards BUFFERED_MAX: the messages waiting in `#keys`, `#delayedInMemory` and `#deadLetterWrites`. */
-  readonly #buffered = { messages: 0, bytes: 0 };
+  readonly #buffered = { messages: 0, bytes: 0, memoryBytes: 0 };
   /** The resent dead letters in any state, each with the callback of its resend(). */
   #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
   /** Set by resume(). They are not assigned, because the backlog still has them. */
@@ -1063,10 +1063,11 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   // Payloads: buffered in memory, or only in the log.
 
   #canBuffer(at: StoredAt | undefined): boolean {
-    const { messages, bytes } = this.#buffered;
+    const { messages, bytes, memoryBytes } = this.#buffered;
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     if (at === undefined && (messages >= queuedMessagesMax || bytes >= queuedBytesMax)) return false;
-    return this.#isWithinBufferedMax;
+    // A group leaves as much as it takes. Otherwise its backlog would keep the keys of other groups behind a busy one.
+    return this.#isWithinBufferedMax && memoryBytes < this.#node.bufferedBytesMax - this.#node.bufferedBytes;
   }
 
   get #isWithinBufferedMax(): boolean {
@@ -1083,6 +1084,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (message.publishedAtMs === 0) message.stamp(this.#deps.clock.wallTime());
     this.#buffered.messages += change;
     this.#buffered.bytes += change * message.heldBytes;
+    this.#buffered.memoryBytes += change * message.memoryBytes;
     this.#node.bufferedBytes += change * message.memoryBytes;
   }
 
