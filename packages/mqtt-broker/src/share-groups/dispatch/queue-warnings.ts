@@ -69,7 +69,7 @@ export class QueueWarnings {
   }
 
   #describeFullSchedule(): string {
-    return `The queue ${this.#group} starts no new jobs, because ${this.#scheduledMax} jobs of all queues wait for a retry, behind one or for their dead letter. Fix the cause of the failures, or lower max_deliveries or retry_delay.`;
+    return `The queue ${this.#group} starts no new jobs, because ${this.#scheduledMax} jobs of all queues wait for a retry, behind one or for their dead letter. Fix the cause of the failures, or lower max_deliveries or retry_delay. If mqtt.limits.max_node_queued_size is below 256 MiB, as on a small machine, raising it allows more.`;
   }
 
   #whyBelowConcurrency({ members, inflightMax, isAtInflightMax }: QueueCondition): string | undefined {
