@@ -75,6 +75,20 @@ describe('in node:cluster', () => {
     expect(lines).toEqual([expect.stringMatching(/^ADDRESS_IN_USE .*createClusterBroker\(\)/)]);
   });
 
+  it('worker.disconnect() ends a worker whose broker has no clients', async () => {
+    const lines = await run(`${BROKER}
+      import cluster from 'node:cluster';
+      if (cluster.isPrimary) {
+        const worker = cluster.fork().on('exit', (code) => console.log('exit', code));
+        worker.on('message', () => worker.disconnect());
+      } else {
+        await createBroker({ port: ${await freePort()} });
+        process.send('ready');
+        cluster.worker.on('disconnect', () => setTimeout(() => process.exit(1), 20_000).unref());
+      }`);
+    expect(lines).toEqual(['exit 0']);
+  });
+
   it("a broker without peers warns about the application's ports that it shares, and no others", async () => {
     const [tcp, web] = [await freePort(), await freePort()];
     const lines = await runWorkers(

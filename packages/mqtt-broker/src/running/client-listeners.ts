@@ -1,5 +1,6 @@
 // Where the clients of a broker arrive: its own listeners, and the servers and transports of the application.
 
+import cluster from 'node:cluster';
 import { assert } from '@robustmq/stdx/assert';
 import type { ListenerRevocations } from '../access/revocation-tracker.js';
 import { checkTransport } from '../api/in-process/broker-arguments.js';
@@ -38,6 +39,8 @@ export class ClientListeners {
   readonly #attached = new Set<() => void>();
   readonly #allowance: LoginAllowance;
   readonly #sharedPorts: SharedPortDetector;
+  /** worker.disconnect() closes only shared ports, and an exclusive one would keep the worker alive. */
+  readonly #onWorkerDisconnect = (): void => this.closeForDrain();
 
   constructor(options: ResolvedBrokerOptions, connections: ClientConnections, deps: ClientListenersDeps) {
     const { logger, loginPacer } = connections.deps;
@@ -59,6 +62,7 @@ export class ClientListeners {
     for (const [i, listener] of this.#options.listeners.entries())
       this.#listeners.push(await this.#listen(listener, i));
     for (const listener of this.#listeners) if (listener.kind === 'quic') await this.#sharedPorts.checkQuic(listener);
+    if (!this.#deps.hasPeers) cluster.worker?.once('disconnect', this.#onWorkerDisconnect);
   }
 
   /** QUIC connections share the listening socket, so it stays open and new clients are refused individually. */
@@ -70,6 +74,7 @@ export class ClientListeners {
   close(): Promise<void>[] {
     for (const detach of this.#attached) detach();
     this.#sharedPorts.close();
+    cluster.worker?.off('disconnect', this.#onWorkerDisconnect);
     return this.#listeners.map((listener) => listener.close());
   }
 
