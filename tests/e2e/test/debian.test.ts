@@ -102,10 +102,14 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
 
     await root.run('systemctl stop robustmq');
     // The variables of the service are checked too. This process stands in for a server that has accepted them.
-    const ofVariable = await root.run(`ROBUSTMQ_ZONE="it's" ROBUSTMQ_START__DEADLINE_MS=2000 sh -c '
+    const ofVariable = await root.run(`export LC_ALL=C.UTF-8
+      ROBUSTMQ_ZONE="it's $(printf '\\351') (" ROBUSTMQ_START__DEADLINE_MS=2000 sh -c '
       echo $$ >/run/robustmq.service.pid; env -u ROBUSTMQ_ZONE -u ROBUSTMQ_START__DEADLINE_MS dpkg-reconfigure robustmq 2>&1
       rm /run/robustmq.service.pid'`);
     expect(ofVariable).toMatch(/write ROBUSTMQ_START__DEADLINE=2s.*the server was not restarted/s);
+    const ofFlags = await root.run(`sh -c 'echo $$ >/run/robustmq.service.pid; dpkg-reconfigure robustmq 2>&1
+      rm /run/robustmq.service.pid' start --set "zone=it's" --set start.deadline_ms=2000 --set=journal.retention_ms=3000`);
+    expect(ofFlags).toMatch(/--set start.deadline=2s.*--set journal.retention=3s.*the server was not restarted/s);
     const whileStopped = await root.run(`echo 'unknown = 1' >> ${CONFIG}
       dpkg-reconfigure robustmq 2>&1; cat /tmp/valid.toml > ${CONFIG}`);
     expect(whileStopped).toContain('it may not start');
