@@ -135,6 +135,19 @@ inBrowser('the Rules page', () => {
     await page.getByText('The rule was added.').waitFor();
     expect([await stored('20-pumps'), changes]).toEqual([[A, B, 'deny all c/#'], ['PUT']]);
   });
+
+  test('stops at the preview after two presses of Enter, and continues with the keyboard', async () => {
+    const page = await opened();
+    await page.evaluate(() => addEventListener('submit', () => document.body.append('submitted;')));
+    await page.keyboard.press('Enter');
+    await button(page, 'Add the rule').waitFor();
+    await page.keyboard.press('Enter');
+    expect((await page.locator('body').textContent())?.match(/submitted;/g)).toHaveLength(1);
+    await page.keyboard.press('Shift+Tab');
+    await page.keyboard.press('Enter');
+    await page.getByText('The rule was added.').waitFor();
+    expect(await stored('20-pumps')).toEqual([A, B, C]);
+  });
 });
 
 inBrowser('the Topics page', () => {

@@ -26,7 +26,7 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
   };
   return (
     <div class="after" onInput={() => setShown(undefined)}>
-      <ChangeForm verb="Preview" act={preview}>
+      <ChangeForm verb="Preview" act={preview} onlyPreviews>
         <Input
           label={`From (${timeZone})`}
           name="from"

@@ -1,4 +1,5 @@
 import type { ComponentChildren, ComponentProps, JSX } from 'preact';
+import { useRef } from 'preact/hooks';
 import { useResult } from './use-action-result.js';
 import { useSubmit } from './use-submit.js';
 
@@ -10,18 +11,23 @@ interface ChangeFormProps {
    * and the fields keep their values.
    */
   readonly act: (form: FormData) => Promise<string | undefined>;
+  /** Whether a submit never changes anything, because the preview has its own confirmation. */
+  readonly onlyPreviews?: boolean;
   readonly children: ComponentChildren;
 }
 
 /** An inline form that submits a change, and resets its fields on success. */
-export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Element {
+export function ChangeForm({ verb, act, onlyPreviews, children }: ChangeFormProps): JSX.Element {
   const [result, setResult] = useResult<{ readonly text: string; readonly isError: boolean }>();
+  const status = useRef<HTMLParagraphElement>(null);
   const submit = useSubmit(async (form) => {
     setResult(undefined);
     try {
       const text = await act(new FormData(form));
       setResult(text === undefined ? undefined : { text, isError: false });
       if (text !== undefined) form.reset();
+      // The next submit confirms the preview, so the focus leaves the fields: a second Enter must not skip it.
+      else if (!onlyPreviews) status.current?.focus();
     } catch (error) {
       setResult({ text: (error as Error).message /* act() rejects with errors */, isError: true });
     }
@@ -32,7 +38,7 @@ export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Elemen
         {children}
         <button type="submit">{verb}</button>
       </div>
-      <p class={result?.isError ? 'lost-t' : ''} role="status">
+      <p class={result?.isError ? 'lost-t' : ''} role="status" tabIndex={-1} ref={status}>
         {result?.text}
       </p>
     </form>
