@@ -244,6 +244,35 @@ it('"why" does not deny that messages wait in the share group of an offline clie
   );
 });
 
+it('"why" calls the delivery to an offline member delayed only if its share group has a message', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const door = await api.broker.connect({ clientId: 'door', ...KEPT });
+  await door.subscribe('$share/doors/jobs', { qos: 1 });
+  door.disconnect();
+  await api.broker.idle();
+  const why = async () => (await api.why({ action: 'receive', clientId: 'door', topic: 'jobs' })).message;
+  expect(await why()).toBe('door is offline, and nothing is queued for it in $share/doors/jobs.');
+  await api.ask('/publish', { body: { topic: 'jobs', payload: 'open', qos: 1 } });
+  expect(await why()).toBe('Delivery to door is delayed: it is offline.');
+});
+
+it('the preview of a rule counts the unacknowledged messages of a filter that the client has left', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const door = await api.broker.connect({ clientId: 'door', ...KEPT });
+  await door.subscribe('command', { qos: 1 });
+  await api.ask('/publish', { body: { topic: 'command', payload: 'open', qos: 1 } });
+  await door.receive('publish');
+  await door.unsubscribe('command');
+  door.disconnect();
+  await api.broker.idle();
+  const preview = async (rule: string) =>
+    (await api.ask('/authorization/rules/main?dryRun=true', { method: 'PUT', body: { rules: [rule] } })).body;
+  expect(await preview('allow all other')).toHaveProperty('wouldDelete', { queuedMessages: 1 });
+  expect(await preview('allow all command')).toHaveProperty('wouldDelete', {});
+});
+
 it('"why" warns that new rules will delete the queue of an offline client', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
