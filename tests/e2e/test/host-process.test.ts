@@ -285,3 +285,12 @@ it('the module for hot reloading in docs/embed.md keeps one broker and one liste
     await broker.close();`);
   expect(lines).toEqual(['received once']);
 });
+
+it('a StorageError keeps its name in a bundle', async () => {
+  const source = join(repositoryRoot, 'packages/storage-adapter/src/contract/errors.ts');
+  const esbuild = join(repositoryRoot, 'node_modules/.bin/esbuild');
+  const flags = ['--bundle', '--platform=node', '--format=esm', `--outfile=${join(directory, 'errors.mjs')}`];
+  await promisify(execFile)(esbuild, [source, ...flags]);
+  const program = `import { StorageError } from './errors.mjs'; console.log(new StorageError('CLOSED', '').name);`;
+  expect(await run(program)).toEqual(['StorageError']);
+});
