@@ -225,33 +225,38 @@ describe('Several appends that got no response', () => {
   });
 });
 
-it('A QoS 2 message that a graceful shutdown could not resolve is not republished, even if later ones were stored', async () => {
-  await start();
-  await subscriber('seen');
-  const publisher = await broker.connect(durable('p'));
-  Object.assign(storage, { trouble: 'stored, answer lost', reads: 'refused' });
-  const giveUp = storage.fallSilent();
-  publisher.publish(once);
-  await broker.idle();
-  const behind = Array.from({ length: 1000 }, (_, n) => `${n}`); // enough for a snapshot of the session log
-  for (const payload of behind)
-    void broker.broker.publish({ topicName: 't', payload: Buffer.from(payload), qos: 1, retain: false });
-  await broker.idle();
-  giveUp();
-  await broker.close();
-  storage.reads = 'answered';
-  await broker.restart();
-  const again = await broker.connect(durable('p'));
-  again.publish({ ...once, dup: true });
-  await goOn(again);
-  const back = await broker.connect({ ...durable('seen'), properties: { sessionExpiryInterval: 1000 } });
-  const come: string[] = [];
-  for (let some = payloads(back); some.length > 0; some = payloads(back)) {
-    come.push(...some);
+it.each(['refused', 'closed'] as const)(
+  'A QoS 2 message that a shutdown could not resolve, with reads %s, is not republished',
+  async (reads) => {
+    await start();
+    await subscriber('seen');
+    const publisher = await broker.connect(durable('p'));
+    Object.assign(storage, { trouble: 'stored, answer lost', reads: 'refused' });
+    const giveUp = storage.fallSilent();
+    publisher.publish(once);
     await broker.idle();
-  }
-  expect(come).toEqual(['once', ...behind, 'next']);
-});
+    const behind = Array.from({ length: 1000 }, (_, n) => `${n}`); // enough for a snapshot of the session log
+    for (const payload of behind)
+      void broker.broker.publish({ topicName: 't', payload: Buffer.from(payload), qos: 1, retain: false });
+    await broker.idle();
+    giveUp();
+    await broker.idle();
+    storage.reads = reads;
+    await broker.close();
+    storage.reads = 'answered';
+    await broker.restart();
+    const again = await broker.connect(durable('p'));
+    again.publish({ ...once, dup: true });
+    await goOn(again);
+    const back = await broker.connect({ ...durable('seen'), properties: { sessionExpiryInterval: 1000 } });
+    const come: string[] = [];
+    for (let some = payloads(back); some.length > 0; some = payloads(back)) {
+      come.push(...some);
+      await broker.idle();
+    }
+    expect(come).toEqual(['once', ...behind, 'next']);
+  },
+);
 
 describe('A packet sent after a message that turns out not to be stored', () => {
   it.each(versions)('is not stored before it: MQTT %s', async (version) => {

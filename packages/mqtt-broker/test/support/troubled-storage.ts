@@ -14,7 +14,7 @@ export class TroubledStorage extends MemoryShardStorage {
   /** Affects shards whose name contains this string. */
   shards = '/messages';
   trouble: Trouble = 'none';
-  reads: 'answered' | 'refused' = 'answered';
+  reads: 'answered' | 'refused' | 'closed' = 'answered';
   /** The number of log end queries for these shards. */
   asked = 0;
   /** The number of reads of these shards. */
@@ -50,6 +50,7 @@ export class TroubledStorage extends MemoryShardStorage {
   protected override async _describeShard(shard: ShardId) {
     if (shard.includes(this.shards)) this.asked++;
     if (this.reads === 'refused') throw new StorageError('UNAVAILABLE', 'failure injected by a test');
+    if (this.reads === 'closed') throw new StorageError('CLOSED', 'failure injected by a test');
     return super._describeShard(shard);
   }
 
