@@ -69,7 +69,10 @@ export async function findBatch(
     return certain.kind === 'unread' ? certain : { ...certain, before: to };
   } catch (thrown) {
     const error = lastFailureOf(thrown);
-    const isUnavailable = error instanceof StorageError && (error.next === 'later' || error.next === 'elsewhere');
+    // A shutdown that runs out of time closes the storage, which the next startup can still read.
+    const isUnavailable =
+      error instanceof StorageError &&
+      (error.next === 'later' || error.next === 'elsewhere' || error.code === 'CLOSED');
     return { kind: 'unread', next: isUnavailable || isResponseLost(error) ? 'later' : 'never' };
   }
 }
