@@ -1122,6 +1122,9 @@ importers:
 
   tests/e2e:
     dependencies:
+      '@grpc/grpc-js':
+        specifier: 'catalog:'
+        version: 1.14.7
       '@robustmq/cluster':
         specifier: workspace:*
         version: link:../../packages/cluster

@@ -1,8 +1,9 @@
 // Clients that follow the protocol, but would fill a server's memory if nothing stopped them. Each one connects first,
 // while the server still accepts sessions, and then returns its load. A load ends by itself, and ignores refusals.
 
-import { connectEtcd } from '@robustmq/meta-raft/client';
+import { credentials, Metadata } from '@grpc/grpc-js';
 import type { IClientOptions, MqttClient } from 'mqtt';
+import { KVClient } from '../../../packages/meta-raft/src/gen/etcdserverpb/rpc.js';
 import { encodePublish } from '../../../packages/mqtt-broker/src/protocol/publish-frame.js';
 import { cleanups, connect } from './clients.js';
 
@@ -100,14 +101,29 @@ async function metersWithoutPubrel(target: Target): Promise<Load> {
   return () => Promise.all(meters.map(publish));
 }
 
+/** It makes plain gRPC calls, because the limit for etcd clients exempts connectEtcd(). */
 async function etcdWriter({ grpc, secret }: Target): Promise<Load> {
-  const meta = connectEtcd({ endpoints: [grpc], user: { name: 'any', password: secret } });
-  cleanups.push(() => meta.close());
-  await meta.put(`${CARELESS}/first`, 'value');
+  const kv = new KVClient(grpc, credentials.createInsecure());
+  cleanups.push(async () => kv.close());
+  const login = new Metadata();
+  login.set('token', secret);
+  const put = (key: string, value: Buffer): Promise<void> =>
+    new Promise((resolve, reject) => {
+      const request = {
+        key: Buffer.from(key),
+        value,
+        lease: '0',
+        prevKv: false,
+        ignoreValue: false,
+        ignoreLease: false,
+      };
+      kv.put(request, login, (error) => (error ? reject(error) : resolve()));
+    });
+  await put(`${CARELESS}/first`, Buffer.from('value'));
   let isRefused = false;
   const write = async (i: number): Promise<void> => {
     if (isRefused) return;
-    await meta.put(`${CARELESS}/${i}`, Buffer.alloc(10_000, i)).catch(() => {
+    await put(`${CARELESS}/${i}`, Buffer.alloc(10_000, i)).catch(() => {
       isRefused = true;
     });
   };
