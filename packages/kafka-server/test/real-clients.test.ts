@@ -79,6 +79,7 @@ beforeAll(async () => {
   });
   await new AccessStore(meta).setUser('alice', 'secret');
   const auth = {
+    anonymous: 'loopback' as const,
     acl: { rules: ['deny subscribe parts/denied', 'allow all parts/#', 'allow all user=alice private/#'] },
   };
   const engine = { streams: ['parts parts/#', 'private private/#'] };
