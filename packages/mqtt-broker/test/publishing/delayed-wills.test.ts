@@ -83,7 +83,7 @@ it('is not published if its client loses the permission during the delay', async
   expect([payloadsOf(watcher), broker.broker.stats.delayedMessages]).toEqual([[], 0]);
 });
 
-it('The event publish has the expiry of a will, a delayed message and a message of the plug-in', async () => {
+it('The event publish has the expiry of a will, a delayed message and a message of the plug-in [alone: a peer may publish the delayed one]', async () => {
   const seen: Record<string, unknown> = {};
   await using broker = await start([
     (aedes) =>
