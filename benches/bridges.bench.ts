@@ -7,7 +7,7 @@ import { Broker, type BrokerKind, LAUNCHER, mosquitto, robustmq } from './broker
 import { CountingBroker } from './counting-broker.js';
 import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore } from './processes.js';
 import { publishAll } from './raw-clients.js';
-import { format, Samples } from './samples.js';
+import { EARLIER, format, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 
 const ROUND_TRIP_MS = 100;
@@ -21,12 +21,12 @@ const ROWS = {
 
 const topic = (index: number) => `b/${index % 1000}`;
 
-export async function run({ quick, rounds, scratch }: BenchContext): Promise<Report> {
+export async function run({ quick, rounds, scratch, earlier }: BenchContext): Promise<Report> {
   const sizes = quick ? QUICK : FULL;
   const samples = new Samples(ROWS, rounds);
   const remotePort = await freePort();
   pinToClientCore();
-  for (const [kind, round] of interleave(senders(remotePort), rounds)) {
+  for (const [kind, round] of interleave(senders(remotePort, earlier), rounds)) {
     const remote = new CountingBroker(remotePort);
     await attempt(kind.name, async () => {
       const { cpuUs, slowPerSecond } = await sendToBroker(kind, remote, sizes);
@@ -47,12 +47,14 @@ export async function run({ quick, rounds, scratch }: BenchContext): Promise<Rep
     if (rate !== undefined) lines.push(`- Backlog to ${target.name}, one run: ${format(rate)} messages/s`);
     await attempt(`stopping ${target.name}`, () => target.stop());
   }
-  return { markdown: `${samples.byRow()}\n\n${lines.join('\n')}` };
+  return { markdown: `${samples.byRow()}\n\n${lines.join('\n')}`, comparison: samples.comparison() };
 }
 
-function senders(remotePort: number): BrokerKind[] {
+function senders(remotePort: number, earlier: string | undefined): BrokerKind[] {
+  const bridge = [`bridges.remote.url=mqtt://127.0.0.1:${remotePort}`, 'bridges.remote.out=b/#'];
+  if (earlier) return [robustmq(bridge), { ...robustmq(bridge, earlier), name: EARLIER }];
   return [
-    robustmq([`bridges.remote.url=mqtt://127.0.0.1:${remotePort}`, 'bridges.remote.out=b/#']),
+    robustmq(bridge),
     ...mosquitto([
       'max_inflight_messages 1024',
       'connection remote',
