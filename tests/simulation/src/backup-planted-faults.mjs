@@ -10,6 +10,7 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'ends-before-metadata',
     from: 3,
+    timing: 2,
     what: 'the log ends are read before the metadata',
     violations: [/^`backups check .* is inconsistent: the consumer group \S+ is at offset \d+ of \S+, which ends at/],
     file,
@@ -56,7 +57,7 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'stale-packet-ids',
     from: 6,
-    timing: 10,
+    timing: 2,
     what: 'a packet id from before the restore suppresses messages like any other',
     violations: [/^\S+ \(\S+\) never received \d+ messages: \S+ on \S+ at QoS 2/],
     file: 'packages/mqtt-broker/src/sessions/state/incoming-packets.ts',

@@ -115,7 +115,7 @@ export const JOURNAL_PLANTED_FAULTS = [
       JOURNAL_CHECK.overwritten,
     ],
     from: 2,
-    timing: 3,
+    timing: 2,
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [

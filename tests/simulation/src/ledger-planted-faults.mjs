@@ -15,8 +15,7 @@ export const LEDGER_PLANTED_FAULTS = [
   },
   {
     name: 'restart-leaves-no-record',
-    from: 60,
-    timing: 3,
+    from: 75,
     what: 'the restart of a replay skips its backlog without a record',
     violations: [vanished('restart replay')],
     file: `${BROKER}/operations/backlog/deletion-recorder.ts`,
@@ -118,7 +117,7 @@ export const LEDGER_PLANTED_FAULTS = [
   },
   {
     name: 'suspension-hides-discards',
-    from: 2,
+    from: 9,
     what: 'the messages that a suspended subscription misses are not recorded',
     violations: [vanished('suspend')],
     file: `${BROKER}/sessions/delivery/send-publish.ts`,

@@ -19,6 +19,7 @@ export const ORDER_PLANTED_FAULTS = [
   {
     name: 'retained-overtakes-queue',
     from: 1,
+    timing: 6,
     what: 'retained messages do not wait for what was queued before the SUBSCRIBE',
     violations: [MISPLACED_RETAINED, /^\S+ lacks a last value or its marker: .*\bmarker\b/],
     file: `${BROKER}/publishing/retained/delivery/waiting-reads.ts`,
@@ -128,7 +129,7 @@ export const ORDER_PLANTED_FAULTS = [
   {
     name: 'held-job-is-forgotten',
     from: 9_000_001,
-    timing: 2,
+    timing: 5,
     what: 'a successor does not learn of the jobs that MQTT workers hold after a crash',
     violations: [/^jobs\/\d+ \d+ started while jobs\/\d+ \d+ was running/],
     file: `${BROKER}/share-groups/members/forwarded-message-delivery.ts`,
