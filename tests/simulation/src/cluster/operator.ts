@@ -10,7 +10,8 @@ import type { Traffic } from './traffic.js';
 /** Peers remember that a node was further within this time (docs/reference/recovery.md, "Undetectable data loss"). */
 const DETECTABLE_MS = 15_000;
 const START_MS_MAX = 60_000;
-const ATTEMPTS_MAX = 8;
+/** Enough for two hung disks in a row, and for the 30 s until the second takes part in writing again. */
+const ATTEMPTS_MAX = 16;
 const RETRY_MS = 10_000;
 export const BACKUP_PATH = '/backup';
 
