@@ -46,6 +46,7 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'delayed-last',
     from: 10,
+    timing: 4,
     what: 'the delayed messages are read after the log, so one that becomes due in between is in neither',
     violations: [/^\S+ \(later\/#\) never received \d+ messages/],
     file,
