@@ -128,10 +128,10 @@ export function fromRpcFailure(failure: ServiceError, endpoint: string, backend:
     const [text] = failure.metadata.get(MESSAGE_KEY);
     const [next] = failure.metadata.get(NEXT_KEY);
     const known = code as MetaErrorCode; // checked by `in` above
-    return new MetaError(known, text === undefined ? failure.details : text.toString(), {
-      cause: failure,
-      ...(isNextStep(next) ? { next } : {}),
-    });
+    const message = text?.toString() ?? failure.details;
+    const error = new MetaError(known, message, { cause: failure, ...(isNextStep(next) ? { next } : {}) });
+    // To its caller, a node that shuts down is like a lost connection: another node can serve, or this one later.
+    return known === 'CLOSED' ? new MetaError('UNAVAILABLE', message, { cause: error, next: 'unknown' }) : error;
   }
   const foreign = ETCD_TEXTS.get(failure.details);
   if (foreign) {

@@ -123,7 +123,7 @@ async function requestAnyMember<Answer>(
       } catch (failure) {
         const error = fromRpcFailure(failure as ServiceError, address); // grpc-js only rejects with ServiceError
         if (error.code === 'NOT_SUPPORTED') unsupported++;
-        else if (error.next === 'never' && error.code !== 'CLOSED') throw error;
+        else if (error.next === 'never') throw error;
         logger.debug({ address, error: errorMessage(error) }, 'a member has not accepted the request yet');
         last = error;
       } finally {
