@@ -190,22 +190,3 @@ it('refuses a mistyped claim, but not one that has lost its last user', async ()
     services.close();
   }
 }, 120_000);
-
-it('refuses claims and hashes while a broker of the previous release may return', async () => {
-  const record = {
-    source: 'own',
-    hasFile: false,
-    supplies: [],
-    storesData: true,
-    digests: {},
-    retention: {},
-    restartRequired: [],
-  };
-  await meta().put('settings/brokers/2', Buffer.from(JSON.stringify(record)));
-  const refusal = /need all nodes upgraded.* node 2\b/;
-  expect((await server.run('users set-claims late tenant=a --yes')).text).toMatch(refusal);
-  expect((await provision(emqxFile('late'), SUFFIX)).text).toMatch(refusal);
-  expect(await userOf('late')).toBeUndefined();
-  await meta().delete({ key: 'settings/brokers/2' });
-  expect((await server.run('users set-claims late tenant=a --yes')).outcome).toBe(0);
-});

@@ -147,7 +147,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
       void streams.set(STREAM);
       for (let round = 0; round < 20; round++) await edge.two.advance(500);
       await edge.publish('s/a', 2);
-      expect(streams.status).toEqual({ active: [], previousVersion: [] });
+      expect(streams.status).toEqual({ active: [] });
       expect((await edge.drain()).toSorted()).toEqual(numbered('s/a', 0, 3));
     },
   );

@@ -34,17 +34,13 @@ export class ChangingEdge implements AsyncDisposable {
   }
 
   /** The target is offline at first. */
-  static async start(
-    target: Target,
-    config: EdgeConfig,
-    { olderBrokers = [] as number[] } = {},
-  ): Promise<ChangingEdge> {
+  static async start(target: Target, config: EdgeConfig, { hasNoParts = false } = {}): Promise<ChangingEdge> {
     const engine = { streams: config.streams ?? [], inflightMax: 8 };
     const two = await TwoBrokers.start({ edge: { engine } });
     const reader = await two.cloud.connect({ keepAlive: 0 });
     await reader.subscribe('#', { qos: 0 });
     two.isLineUp = false;
-    two.olderBrokers = olderBrokers;
+    two.hasNoParts = hasNoParts;
     const edge = new ChangingEdge(two, target, engine, reader);
     await edge.#startBridge(config);
     return edge;

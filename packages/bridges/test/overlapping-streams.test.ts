@@ -51,21 +51,17 @@ describe.each(['broker', 'sink', 'database'] as const)('a bridge to a %s', (targ
     },
   );
 
-  it('reads its streams only once all brokers are upgraded, after its backlog', async () => {
-    await using edge = await ChangingEdge.start(target, { out: ['t/+/1'], streams: STREAMS }, { olderBrokers: [2] });
+  it('with a queue that 0.14.0 stored reads its streams after its backlog', async () => {
+    await using edge = await ChangingEdge.start(target, { out: ['t/+/1'], streams: STREAMS }, { hasNoParts: true });
     const owed: string[] = [];
     for (let n = 0; n < 20; n++) owed.push(...(await publishAll(edge, `backlog-${n}`, 1)));
     await settle(edge);
     expect(await edge.subscriptionsOf()).toEqual(['t/+/1 active']);
-    edge.two.olderBrokers = [];
+    edge.two.hasNoParts = false;
+    await edge.restartWith({ out: ['t/+/1'], streams: STREAMS });
     await settle(edge);
     owed.push(...inStreams(await publishAll(edge, 'new', 0)));
     expect(byTopic(await edge.drain())).toEqual(byTopic(owed));
-    edge.two.olderBrokers = [2];
-    await settle(edge);
-    owed.push(...(await publishAll(edge, 'downgraded', 1)));
-    expect(byTopic(await edge.drain())).toEqual(byTopic(owed));
-    expect(await edge.subscriptionsOf()).toEqual(['t/+/1 active']);
   });
 
   it('reads the largest number of streams', async () => {
@@ -107,7 +103,7 @@ it('a database gets no row twice from a wide filter after a crash', async () => 
 
 it('a checkpoint that stayed behind in 0.14.0, where an older plain filter took its messages, repeats no row', async () => {
   const config = { out: ['t/+/1', 't/acme/#'], streams: STREAMS };
-  await using edge = await ChangingEdge.start('database', config, { olderBrokers: [2] });
+  await using edge = await ChangingEdge.start('database', config, { hasNoParts: true });
   await edge.publish('t/acme/2', 'first');
   await edge.drain();
   const behind = new Map(edge.checkpoints);
@@ -117,9 +113,10 @@ it('a checkpoint that stayed behind in 0.14.0, where an older plain filter took 
   await edge.two.bridge.close();
   for (const [filter, checkpoint] of behind) edge.checkpoints.set(filter, checkpoint);
   const record = await edge.two.records.get('cloud');
-  if (record) await edge.two.records.put('cloud', { ...record, filters: record.filters.toReversed() });
+  if (record)
+    await edge.two.records.put('cloud', { ...record, filters: record.filters.toReversed(), isSplit: undefined });
   await edge.publish('t/acme/1', 'queued');
-  edge.two.olderBrokers = [];
+  edge.two.hasNoParts = false;
   await edge.restartWith(config);
   expect(await edge.drain()).toEqual(['t/acme/2 first', 't/acme/1 second', 't/acme/1 queued']);
 });

@@ -139,11 +139,11 @@ it('shows since when each stream is active, and why a change is pending', () => 
   const shown = (streams: NonNullable<ServerStatus['streams']>) =>
     formatStatus({ ...READY, streams }, NOW_MS).slice(4, -3);
   const pending = { changes: ['add x'], reason: 'node 3 has other streams' };
-  expect(shown({ active: [{ ...logs, sinceMs: NOW_MS - 60_000 }], pending, previousVersion: [] })).toEqual([
+  expect(shown({ active: [{ ...logs, sinceMs: NOW_MS - 60_000 }], pending })).toEqual([
     '  Streams    logs (logs/#) is active since 2026-12-22T02:17:00Z',
     '             a change is pending (add x): node 3 has other streams',
   ]);
-  expect(shown({ active: [{ ...logs, name: 'refused', topicFilter: '$refused/#' }], previousVersion: [] })).toEqual([
+  expect(shown({ active: [{ ...logs, name: 'refused', topicFilter: '$refused/#' }] })).toEqual([
     '  Streams    the dead-letter stream "refused" ($refused/#) is active',
   ]);
 });

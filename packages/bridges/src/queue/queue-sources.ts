@@ -3,8 +3,6 @@
 //   - A filter within one stream is a replay of that stream.
 //   - Any other filter is a plain subscription. Its part in each stream that it overlaps is a replay too, and the plain
 //     subscription leaves those messages to it (mqtt-broker/src/sessions/state/replay-spans.ts).
-//
-// A broker below feature level 7 would send the messages of a part twice, so parts exist only while none is listed.
 
 import { covers, overlaps } from '@robustmq/mqtt-broker/client/internal';
 import type { QueuedFilter } from '../contract/queue-metadata-records.js';
@@ -13,12 +11,10 @@ import type { LocalBroker } from './local-session.js';
 
 export const isReplay = ({ shard }: QueuedFilter): boolean => shard !== undefined;
 
-export const isUpgraded = (broker: LocalBroker): boolean => broker.nodesWithout('bridgeSources').length === 0;
-
 export function sourcesOf(out: readonly string[], broker: LocalBroker): QueuedFilter[] {
   const { bridges } = broker.admin;
   const whole = TopicRoutes.of(out).filters.map((filter) => ({ filter, shard: bridges.shardOf(filter) }));
-  const plain = isUpgraded(broker) ? whole.filter((one) => !isReplay(one)) : [];
+  const plain = whole.filter((one) => !isReplay(one));
   const byStream = new Map<number, readonly string[]>();
   for (const { filter, shard } of plain.flatMap((one) => bridges.partsOf(one.filter))) {
     const others = byStream.get(shard) ?? [];
@@ -29,8 +25,8 @@ export function sourcesOf(out: readonly string[], broker: LocalBroker): QueuedFi
 }
 
 /** Whether the plain subscriptions among the sources must leave messages to the replays. */
-export function isSplit(sources: readonly QueuedFilter[], broker: LocalBroker): boolean {
+export function isSplit(sources: readonly QueuedFilter[]): boolean {
   const replays = sources.filter(isReplay);
   const isShared = (one: QueuedFilter) => !isReplay(one) && replays.some(({ filter }) => overlaps(filter, one.filter));
-  return isUpgraded(broker) && sources.some(isShared);
+  return sources.some(isShared);
 }

@@ -1,7 +1,7 @@
 // Gives each message one source, for every kind of bridge. Several subscriptions may deliver a copy of it:
 //
 //   - A replay precedes a plain subscription, because it also has QoS 0 messages and offsets. The broker omits most
-//     plain copies (queue-sources.ts), but not those from before all brokers were upgraded.
+//     plain copies (queue-sources.ts), but not those that were queued before the replay began.
 //   - Among replays, the oldest forwards it (filter-history.ts).
 //
 // A subscription identifier shows which subscription has delivered a copy. A user property would not do, because a

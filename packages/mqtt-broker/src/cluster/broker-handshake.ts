@@ -2,14 +2,13 @@
 //
 //   initiator    {"cluster","node","epoch","to","toNode","protocol","nonce"}
 //   acceptor     {"cluster","node","epoch","to","protocol","nonce","proof"}
-//   initiator    {"proof","inForce","payloads"}
-//   acceptor     {"inForce","payloads"}
+//   initiator    {"proof","inForce"}
+//   acceptor     {"inForce"}
 //   either side  {"refusal","again"}, then it closes the connection; `again` marks a temporary failure
 //
 // A proof is an HMAC-SHA-256 of the sender's role, both nonces and both epochs, keyed with the cluster secret. It is
 // therefore valid for one connection only. `inForce` is the number of numbered frames that the sender has applied; the
-// other side resumes after them. `payloads` is "ahead" if the sender accepts large payloads before their messages
-// (payload-transfers.ts).
+// other side resumes after them.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -66,8 +65,6 @@ interface HandshakeMessage {
   readonly nonce?: unknown;
   readonly proof?: unknown;
   readonly inForce?: unknown;
-  /** Release 0.14.0 sends large payloads ahead of their messages only if this is `ahead`. */
-  readonly payloads?: unknown;
   readonly refusal?: unknown;
   readonly again?: unknown;
 }
@@ -83,7 +80,7 @@ export async function initiateHandshake(
     const { found, nonces, epochs } = await handshakeWith(handshake, peer, deps);
     handshake.trust();
     const proof = proofOf('dial', { nonces, epochs, secret: deps.secret });
-    handshake.send({ proof, inForce: peer.inForce, payloads: 'ahead' });
+    handshake.send({ proof, inForce: peer.inForce });
     return { peer: found, inForce: countOf((await handshake.receive()).inForce) };
   });
 }
@@ -130,7 +127,7 @@ export async function acceptHandshake(
         'CONNECTION_CLOSED',
         `node ${peer.node} with epoch ${peer.epoch} is not on the broker list of this node`,
       );
-    handshake.send({ inForce, payloads: 'ahead' });
+    handshake.send({ inForce });
     return { peer, inForce: countOf(last.inForce) };
   });
 }

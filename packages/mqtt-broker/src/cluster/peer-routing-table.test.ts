@@ -111,23 +111,3 @@ it('a filter is announced with its first subscription and withdrawn with its las
     version: 0,
   });
 });
-
-it('a peer of release 0.14.0 is told only the kinds of filter that it knows', () => {
-  const peerOf = (isCurrent: boolean) => {
-    const frames: string[] = [];
-    const send = (_: number, content: Buffer) => frames.push(Object.values(decodeFilterChange(content)).join(' '));
-    return { frames, send, supports: () => isCurrent };
-  };
-  const peers = [peerOf(false), peerOf(true)];
-  const deps = { peers: () => peers as never, nowMs: () => 0, admitsPeers: () => true, usesPatterns: () => false };
-  const announcer = new FilterAnnouncer(deps);
-  void announcer.hold('t', 'confirmed');
-  void announcer.hold('t', 'live');
-  announcer.release('t', 'live');
-  announcer.announceAll(peers[0] as never);
-  announcer.release('t', 'confirmed');
-  expect(peers.map(({ frames }) => frames)).toEqual([
-    ['add live t', 'add live t', 'add live t', 'known 0', 'remove live t'],
-    ['add confirmed t', 'add live t', 'remove live t', 'remove confirmed t'],
-  ]);
-});

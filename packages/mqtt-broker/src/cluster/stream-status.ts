@@ -8,14 +8,12 @@ export interface StreamsStatus {
   readonly active: StreamSet['streams'];
   /** Absent if all nodes have the active streams. `changes`, such as `add logs`, is empty if only peers differ. */
   readonly pending?: { readonly changes: readonly string[]; readonly reason: string };
-  /** @internal Always empty. The `status` command of 0.14.0 fails without it. */
-  readonly previousVersion: readonly number[];
 }
 
 /** `obstacle` is why this broker has not completed the current step. */
 export function statusOf(plan: StreamPlan, wanted: StreamSet, peers: ListedBroker[], obstacle?: string): StreamsStatus {
   const digest = digestOf(wanted);
-  const status = { active: plan.active.streams, previousVersion: [] };
+  const status = { active: plan.active.streams };
   const changes = changesBetween(plan.active, plan.change?.to ?? wanted);
   if (changes.length === 0 && peers.every(({ streams }) => streams?.wanted === digest)) return status;
   const reasons = peers.flatMap(({ node, streams }) => {

@@ -7,7 +7,7 @@ it('a stream change that waits for other nodes is reported as pending, not as ap
   const { config } = loaded;
   const pending = { changes: ['add logs'], reason: 'node 2 has a different stream configuration' };
   const broker = {
-    streams: { status: { active: [], previousVersion: [], pending } },
+    streams: { status: { active: [], pending } },
     publisherShards: { status: () => ({ active: 1, configured: 1 }) },
   };
   const reloadable = [{ apply: async () => {} }];
