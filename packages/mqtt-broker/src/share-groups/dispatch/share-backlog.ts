@@ -115,7 +115,7 @@ export class ShareBacklog implements CursorOwner {
   #assignedInMemory = 0;
   #role: Role = { kind: 'volatile' };
   #settledAhead = NONE_DELIVERED;
-  /** Selects the messages that an earlier change of the queue's filter has deleted. */
+  /** Selects the messages that the queue skips after changes of its filter (filter-narrowing.ts). */
   isDeleted: MessagePredicate | undefined;
   /** The last change of the queue's filter that this progress reflects. */
   changeId: number | undefined;

@@ -16,12 +16,12 @@ import type { SessionIndex } from '../../sessions/state/subscription-index-types
 import type { Uptime } from '../../storage/uptime/uptime.js';
 import { periodAhead } from '../../storage/uptime/uptime-history.js';
 import type { FilterChange, GroupCoordinator } from '../coordinator/group-coordinator.js';
-import { settledInBoth } from '../dispatch/acked-offset-tracker.js';
+import { AckedOffsetTracker, settledInBoth } from '../dispatch/acked-offset-tracker.js';
 import type { MessagePredicate, ShareBacklog } from '../dispatch/share-backlog.js';
 import type { ShareDispatcher } from '../dispatch/share-dispatcher.js';
 import type { GroupName } from '../jobs/share-groups.js';
-import { deletedBy, withNarrowing } from './filter-narrowing.js';
-import { changeIdOf, type QueueRecord, subscriptionsOf } from './queue-record.js';
+import { deletedBy, type EarlierMessages, neverQueued, withNarrowing } from './filter-narrowing.js';
+import { changeIdOf, type QueueRecord, subscriptionsOf, wideningsOf } from './queue-record.js';
 import type { QueueStore } from './queue-store.js';
 
 interface QueueReconcilerDeps {
@@ -34,6 +34,8 @@ interface QueueReconcilerDeps {
   readonly sharePolicies: ShareGroupPolicies;
   readonly shareDispatcher: ShareDispatcher;
   readonly groupCoordinator: GroupCoordinator;
+  /** Returns whether all brokers have the feature `filterStarts`. */
+  readonly mayStoreStart: () => boolean;
   /** Returns the highest log end known to this broker, by message shard. */
   readonly knownEnds: () => readonly number[];
   /** Returns the offset up to which this broker has dispatched, by message shard. */
@@ -107,8 +109,13 @@ export class QueueReconciler {
 
   deletedFrom({ group, filter }: GroupName): MessagePredicate | undefined {
     const record = this.#deps.store.records.get(group);
-    const isOfQueue = subscriptionsOf(record).some((one) => one.filter === filter);
-    return isOfQueue && record?.narrowings?.length ? deletedBy(record.narrowings, this.#deps.clock) : undefined;
+    if (record === undefined || !subscriptionsOf(record).some((one) => one.filter === filter)) return undefined;
+    const { narrowings = [] } = record;
+    const widenings = wideningsOf(record, filter);
+    if (narrowings.length + widenings.length === 0) return undefined;
+    const isDeleted = deletedBy(narrowings, this.#deps.clock);
+    const isForeign = neverQueued(widenings, this.#deps.clock);
+    return (message, at) => isDeleted(message, at) || isForeign(message, at);
   }
 
   #replaceMembers(before: readonly GroupName[], after: readonly GroupName[]): void {
@@ -139,13 +146,15 @@ export class QueueReconciler {
   }
 
   async #carryOut(record: QueueRecord): Promise<QueueRecord | undefined> {
-    const { clock, announcer, groupCoordinator, shareDispatcher, knownEnds } = this.#deps;
+    const { announcer, groupCoordinator, shareDispatcher, knownEnds, mayStoreStart } = this.#deps;
     const { queue } = record;
     for (const name of subscriptionsOf(record)) await groupCoordinator.ensureCursor(name, 'known');
     if (record.state === 'deleting') return void (await this.#purge(queue));
     await announcer.hold(queue.filter, 'shared'); // a peer may not have seen the record yet
     announcer.release(queue.filter, 'shared');
     if (record.state !== 'changingFilter') return { queue, state: 'active' };
+    const own = record.start === undefined && mayStoreStart() ? shareDispatcher.find(queue) : undefined;
+    if (own?.isDurable) return { ...record, start: this.#messagesBelow(own.cursors()) };
     const previous = { group: queue.group, filter: record.previousFilter };
     await groupCoordinator.moveCursor(queue, (backlog) => {
       const carried = shareDispatcher.find(previous);
@@ -156,20 +165,32 @@ export class QueueReconciler {
         !backlog.queue.unlogged.has(message) &&
         message.publishedAtMs >= (record.changeId ?? Number.POSITIVE_INFINITY) &&
         topicMatches(previous.filter, message.topicName);
+      // What the new filter has passed or settled returns only if the old one still has it.
+      const passed = new AckedOffsetTracker(backlog.settledOffsets());
+      const [isDeleted, wasDeleted] = [this.deletedFrom(queue), this.deletedFrom(previous)];
       return {
         cursors: backlog.cursors().map((offset, shard) => Math.min(offset, from[shard] ?? offset)),
         unlogged: [...kept, ...backlog.unloggedMessages().filter((message) => !isCopy(message))],
         settled: carried && settledInBoth(backlog.settledOffsets(), carried.settledOffsets()),
         changeId: record.changeId,
+        isDeleted: (message, at) =>
+          isDeleted?.(message, at) === true ||
+          (passed.has(at) && (!topicMatches(previous.filter, message.topicName) || wasDeleted?.(message, at) === true)),
       };
     });
     // A crash may return the queue to its committed cursor.
     const committed = shareDispatcher.find(queue)?.committedAt ?? [];
     const ends = await this.#purge(previous, queue.filter);
-    const aheadMs = periodAhead(this.#deps.uptime.current());
-    const change = { from: previous.filter, to: queue.filter, ends, atMs: Math.ceil(clock.wallTime()), aheadMs };
+    const change = { from: previous.filter, to: queue.filter, ...this.#messagesBelow(ends) };
     const narrowings = withNarrowing(record.narrowings ?? [], change, committed);
-    return { queue, state: 'active', rewoundAt: knownEnds(), changeId: record.changeId, narrowings };
+    const needed = wideningsOf(record, queue.filter, committed);
+    const widenings = needed.length > 0 ? needed : undefined;
+    return { queue, state: 'active', rewoundAt: knownEnds(), changeId: record.changeId, narrowings, widenings };
+  }
+
+  #messagesBelow(ends: readonly number[]): EarlierMessages {
+    const { clock, uptime } = this.#deps;
+    return { ends, atMs: Math.ceil(clock.wallTime()), aheadMs: periodAhead(uptime.current()) };
   }
 
   /** Deletes the backlog, also if the group still has members. Returns the offsets at which it ended. */

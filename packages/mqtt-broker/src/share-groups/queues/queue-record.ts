@@ -4,6 +4,9 @@
 //
 // Any broker requests a change by writing another state than `active`. The group coordinator carries it out, and then
 // writes `active` or deletes the key. Every step can be repeated, so the next coordinator completes it after a crash.
+//
+// `start` and `widenings` need the feature `filterStarts`. Release 0.15 ignores them, and so delivers more jobs, but never
+// fewer.
 
 import { isDeepStrictEqual } from 'node:util';
 import { withoutUndefined } from '@robustmq/stdx/without-undefined';
@@ -17,7 +20,7 @@ import {
 } from '../../sessions/routing/share-group-policy.js';
 import { object, text } from '../../sessions/state/json-field-validators.js';
 import type { GroupName } from '../jobs/share-groups.js';
-import type { FilterNarrowing } from './filter-narrowing.js';
+import { type EarlierMessages, type FilterNarrowing, type FilterWidening, withWidening } from './filter-narrowing.js';
 
 export type QueueRecord = {
   readonly queue: QueueDeclaration;
@@ -26,12 +29,15 @@ export type QueueRecord = {
   /** Identifies that change. Undefined if there was none, or if release 0.5 took part in it. */
   readonly changeId?: number | undefined;
   readonly narrowings?: readonly FilterNarrowing[] | undefined;
+  readonly widenings?: readonly FilterWidening[] | undefined;
 } & (
   | { readonly state: 'creating' | 'active' | 'deleting' }
   | {
       readonly state: 'changingFilter';
       readonly previousFilter: string;
       readonly previousChangeId?: number | undefined;
+      /** The new filter's own cursor. It is stored first, because the change then moves that cursor back. */
+      readonly start?: EarlierMessages | undefined;
     }
 );
 
@@ -55,6 +61,18 @@ export function subscriptionsOf(record: QueueRecord | undefined): GroupName[] {
 export function changeIdOf(record: QueueRecord, filter: string): number | undefined {
   if (record.state !== 'changingFilter') return record.rewoundAt === undefined ? 0 : record.changeId;
   return filter === record.previousFilter ? record.previousChangeId : record.changeId;
+}
+
+/** Returns the widenings that apply to one of the record's filters, if it is at these cursors. */
+export function wideningsOf(
+  record: QueueRecord,
+  filter: string,
+  cursors?: readonly number[],
+): readonly FilterWidening[] {
+  const { widenings = [] } = record;
+  if (record.state !== 'changingFilter' || filter === record.previousFilter) return widenings;
+  const { start, previousFilter: from } = record;
+  return start === undefined ? [] : withWidening(widenings, { ...start, from, to: filter }, cursors);
 }
 
 /** Returns the options that differ, by their names in an entry. */
@@ -96,6 +114,7 @@ export function declaring(
       previousChangeId: changeIdOf(stored, filter),
       changeId: Math.max(Math.ceil(change.nowMs), (stored.changeId ?? 0) + 1),
       narrowings: stored.narrowings,
+      widenings: stored.widenings,
     };
   throw new MqttError(
     'QUEUE_CONFLICT',

@@ -97,7 +97,7 @@ export class QueueStore {
     }
   }
 
-  /** Replaces a requested change with its result. Errors: MetaError, and those of `carryOut`. */
+  /** Replaces a requested change with its next step or its result. Errors: MetaError, and those of `carryOut`. */
   async complete(group: string, carryOut: (record: QueueRecord) => Promise<QueueRecord | undefined>): Promise<void> {
     const found = await this.#read(group);
     const record = found && decodeQueueRecord(found.value);
