@@ -257,8 +257,7 @@ describe('While the buffer for a silent broker fills', () => {
       await seconds(1);
       const accepted = Array.from({ length: 17 }, (_, index) => `${index + 1}`);
       const acks = accepted.map((id) => `puback ${id} 0x00`);
-      const refusals = version === 5 ? [18, 19, 20].map((id) => `puback ${id} 0x97`) : [];
-      expect([publisher.log, publisher.state]).toEqual([[...acks, ...refusals], version === 5 ? 'open' : 'closed']);
+      expect([publisher.log, publisher.closedWith]).toEqual([acks, 0x97]);
       expect([reader, near, kept].map(labels)).toEqual([accepted, accepted, accepted]);
       const late = await subscriber(b, 't', 2);
       await seconds(0.5);

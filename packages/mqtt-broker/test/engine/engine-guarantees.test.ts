@@ -368,8 +368,8 @@ describe('expiry and limits', () => {
   });
 
   // [MQTT-4.3.3-8] [MQTT311-4.8.0-2]
-  it('does not acknowledge a message that storage rejected: a reason code in MQTT 5, a close in MQTT 3', async () => {
-    const five = await run.connect({ clientId: 'five' });
+  it('does not acknowledge a message that storage rejected: a reason code for our client, a close in MQTT 3', async () => {
+    const five = await run.connect({ clientId: 'five', resendsUnstored: true });
     const four = await run.connect({ clientId: 'four', version: 4 });
     const watcher = await run.connect(durable('s'));
     watcher.subscribe('a');

@@ -13,6 +13,7 @@ import { QuotaAccount } from '../../src/limits/quota-account.js';
 import { resolveQuotas, selects } from '../../src/limits/quota-options.js';
 import { IDLE_ACCOUNTS_MAX, QuotaTable } from '../../src/limits/quota-table.js';
 import { PacketType } from '../../src/protocol/packets.js';
+import { PUBLISHER_PROPERTY } from '../../src/protocol/worker-protocol.js';
 import { type ConnectFields, TestBroker, type TestBrokerOptions, type TestClient } from '../../src/testing/index.js';
 import { starter } from '../../src/testing/test-broker.js';
 
@@ -509,7 +510,7 @@ describe('A quota burdens only the client that exceeds it', () => {
     );
     await test.broker.publish({ topicName: 'other', payload: 'x', qos: 1, retain: true });
     await subscriber(test);
-    const client = await test.connect({ username: 'acme' });
+    const client = await test.connect({ username: 'acme', properties: { userProperties: [PUBLISHER_PROPERTY] } });
     if (cause === 'a full disk') test.failAppends('DISK_FULL');
     flood(client, 3, '', { qos: 1, ...fields });
     await test.advance('1ms');

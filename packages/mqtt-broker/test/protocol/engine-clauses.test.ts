@@ -295,7 +295,7 @@ describe('QoS 2 from a client', () => {
       first.publish('a', 'm', { qos: 2, packetId: 5 });
       await settle();
       await first.drop();
-      const next = await run.connect(durable('device'));
+      const next = await run.connect(durable('device', { resendsUnstored: true }));
       const sendAgain = () => next.publish('a', 'm', { qos: 2, packetId: 5, dup: true });
       if (when === 'before') sendAgain();
       fail();

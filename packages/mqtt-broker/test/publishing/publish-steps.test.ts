@@ -3,6 +3,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { checkedLabelOf, labelledPayload } from '@robustmq/stdx/internal/payloads';
 import { until } from '@robustmq/stdx/internal/waits';
+import { PUBLISHER_PROPERTY } from '../../src/protocol/worker-protocol.js';
 import { TestBroker } from '../../src/testing/index.js';
 import { hold, threeBrokers } from '../support/cluster-fixture.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from '../support/engine-fixture.js';
@@ -16,7 +17,7 @@ it('A message without a record is refused if the append that it follows fails', 
   await persistent.subscribe('stored', { qos: 1 });
   const watcher = await test.connect();
   await watcher.subscribe('unstored', { qos: 1 });
-  const publisher = await test.connect();
+  const publisher = await test.connect({ properties: { userProperties: [PUBLISHER_PROPERTY] } });
   test.failAppends('DISK_FULL');
   for (const topicName of ['stored', 'unstored']) publisher.publish({ topicName, qos: 1, payload: topicName });
   await test.idle();
@@ -73,7 +74,7 @@ it.each([4, 60])('Messages of %i KiB count toward the backlog of a peer while th
 
 it('A storage that fails without an error gets no message acknowledged', async () => {
   (await run.connect(durable('s'))).subscribe('stored');
-  const publisher = await run.connect({ clientId: 'p' });
+  const publisher = await run.connect({ clientId: 'p', resendsUnstored: true });
   await settle();
   const append = jest.spyOn(run.storage, 'append').mockRejectedValue(undefined);
   const stored = publisher.publish('stored', 'one');

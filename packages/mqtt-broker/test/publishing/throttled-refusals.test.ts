@@ -1,15 +1,18 @@
-// A storage failure while later messages of the same MQTT 5 publisher wait to be read.
+// A storage failure while later messages of the same publisher wait to be read, for one that gets reason codes.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, jest } from '@jest/globals';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Authorizer } from '../../src/access/authorizer.js';
+import { PUBLISHER_PROPERTY } from '../../src/protocol/worker-protocol.js';
 import { PublishPath } from '../../src/publishing/publish/publish-path.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../../src/testing/index.js';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
+
+const TAKES_REFUSALS = { properties: { userProperties: [PUBLISHER_PROPERTY] } };
 
 const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
 
@@ -20,7 +23,7 @@ async function refuseFirstOf(test: TestBroker, count: number) {
     properties: { sessionExpiryInterval: 3600 },
   });
   await reader.subscribe('t', { qos: 1 });
-  const writer = await test.connect();
+  const writer = await test.connect(TAKES_REFUSALS);
   test.failAppends('DISK_FULL');
   for (let i = 0; i < count; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
   await test.advance('100ms');
@@ -100,7 +103,7 @@ it('A message that waits for backpressure does not overtake a refused one', asyn
   await using test = await TestBroker.start({ engine: { appendingMessagesMax: 4 } });
   const reader = await test.connect({ cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
   await reader.subscribe('t', { qos: 1 });
-  const writer = await test.connect();
+  const writer = await test.connect(TAKES_REFUSALS);
   jest.spyOn(test.storage, 'append').mockRejectedValueOnce(new StorageError('DISK_FULL', 'the disk is full'));
   const release = test.holdAppends();
   for (let i = 0; i < 12; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
@@ -117,7 +120,7 @@ it('A refused message does not keep its payload in memory while its answer is wi
   await using test = await TestBroker.start({ engine: { appendingMessagesMax: 4 } });
   const reader = await test.connect({ cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
   await reader.subscribe('t', { qos: 1 });
-  const writer = await test.connect();
+  const writer = await test.connect(TAKES_REFUSALS);
   jest.spyOn(test.storage, 'append').mockRejectedValueOnce(new StorageError('DISK_FULL', 'the disk is full'));
   const receive = jest.spyOn(PublishPath.prototype, 'receive');
   const release = test.holdAppends();

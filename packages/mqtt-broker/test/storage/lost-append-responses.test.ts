@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { PacketType } from '../../src/protocol/packets.js';
+import { PUBLISHER_PROPERTY } from '../../src/protocol/worker-protocol.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../../src/testing/index.js';
 import { type Trouble, TroubledStorage } from '../support/troubled-storage.js';
 
@@ -21,6 +22,12 @@ const durable = (clientId: string, version: 4 | 5 = 5) => ({
   version,
   cleanStart: false,
   ...(version === 5 ? { properties: { sessionExpiryInterval: 1000 } } : {}),
+});
+
+/** Our own client gets a reason code for a failure of storage, where others are disconnected. */
+const takingRefusals = (clientId: string) => ({
+  ...durable(clientId),
+  properties: { sessionExpiryInterval: 1000, userProperties: [PUBLISHER_PROPERTY] },
 });
 
 /**
@@ -101,7 +108,7 @@ describe('A QoS 2 message whose append got no response', () => {
   ] as const)('is acknowledged according to the actual outcome: %s', async (trouble, reasonCode) => {
     await start();
     const seen = await subscriber('seen');
-    const publisher = await broker.connect(durable('p'));
+    const publisher = await broker.connect(takingRefusals('p'));
     storage.trouble = trouble;
     publisher.publish(once);
     expect(await publisher.receive('pubrec')).toMatchObject({ packetId: 7, reasonCode });
@@ -150,7 +157,7 @@ describe('A QoS 2 message whose append got no response', () => {
     release();
     await broker.idle();
     expect(payloads(seen)).toEqual(['first']);
-    expect(publisher.take()).toMatchObject([{ type: 'puback' }, { type: 'pubrec', reasonCode: 0x83 }]);
+    expect(publisher.take()).toMatchObject([{ type: 'puback' }, { type: 'disconnect', reasonCode: 0x83 }]);
   });
 
   it.each([
@@ -178,8 +185,8 @@ describe('A QoS 2 message whose append got no response', () => {
 });
 
 describe('Several appends that got no response', () => {
-  const loseThree = async (trouble: Trouble) => {
-    const publisher = await broker.connect(durable('p'));
+  const loseThree = async (trouble: Trouble, login = durable('p')) => {
+    const publisher = await broker.connect(login);
     storage.reads = 'refused';
     const giveUp = storage.fallSilent();
     for (const payload of ['1', '2', '3']) {
@@ -199,7 +206,7 @@ describe('Several appends that got no response', () => {
   ] as const)('share one fence: %s [alone: counts reads]', async (trouble, reasonCodes, records) => {
     await start();
     const seen = await subscriber('seen');
-    const publisher = await loseThree(trouble);
+    const publisher = await loseThree(trouble, takingRefusals('p'));
     storage.reads = 'answered';
     await broker.advance('1s');
     expect(publisher.take()).toMatchObject(reasonCodes.map((reasonCode) => ({ type: 'puback', reasonCode })));
@@ -272,8 +279,10 @@ describe('A packet sent after a message that turns out not to be stored', () => 
     storage.reads = 'answered';
     await broker.advance('1s');
     const answers = publisher.take();
-    if (version === 5) expect(answers).toMatchObject([{ reasonCode: 0x83 }, { reasonCode: 0x83 }]);
-    else expect([answers, publisher.isOpen]).toEqual([[], false]);
+    expect([answers, publisher.isOpen]).toMatchObject([
+      version === 5 ? [{ type: 'disconnect', reasonCode: 0x83 }] : [],
+      false,
+    ]);
     const again = await broker.connect(durable('p', version));
     for (const message of messages) again.publish({ ...message, dup: true });
     await broker.idle();
@@ -516,7 +525,7 @@ describe('A retained QoS 2 message that was stored after the previous one was re
   const refuseFirst = async () => {
     await start();
     await subscriber('away');
-    const publisher = await broker.connect(durable('p'));
+    const publisher = await broker.connect(takingRefusals('p'));
     publisher.faults.next('to-client', 'pubrec', 'drop').next('to-client', 'pubrec', 'drop');
     storage.trouble = 'refused';
     publisher.publish(retained('first', 7, false));

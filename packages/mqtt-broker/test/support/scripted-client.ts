@@ -45,6 +45,8 @@ export interface ClientOptions {
   readonly maximumPacketSize?: number;
   readonly receiveMaximumOfServer?: number;
   readonly keepAliveSeconds?: number;
+  /** Marks our own client, which gets a reason code for every failure of storage. */
+  readonly resendsUnstored?: true;
   readonly will?: Will;
   /** `auto` acknowledges every PUBLISH as the protocol requires; `manual` leaves that to the test. */
   readonly acks?: 'auto' | 'manual';
@@ -130,6 +132,7 @@ export class ScriptedClient {
       maximumPacketSize: options.maximumPacketSize ?? Number.POSITIVE_INFINITY,
       receiveMaximumOfServer: options.receiveMaximumOfServer ?? 65_535,
       keepAliveSeconds: options.keepAliveSeconds ?? 0,
+      ...(options.resendsUnstored && { resendsUnstored: true }),
       aliases: undefined,
       username: options.username,
       peer: { address: 'test', port: 0, scope: 'loopback' },

@@ -3,6 +3,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { PacketType } from '../../src/protocol/packets.js';
+import { PUBLISHER_PROPERTY } from '../../src/protocol/worker-protocol.js';
 import { TestBroker } from '../../src/testing/index.js';
 
 const start = () => TestBroker.start({ meta: createMemoryMeta() });
@@ -96,7 +97,7 @@ describe('A test broker', () => {
     await using broker = await start();
     const reader = await broker.connect(stays('r'));
     await reader.subscribe('t', { qos: 1 });
-    const device = await broker.connect();
+    const device = await broker.connect({ properties: { userProperties: [PUBLISHER_PROPERTY] } });
     broker.failAppends('DISK_FULL');
     for (const topicName of ['t', '$delayed/5/t']) {
       device.publish({ topicName, qos: 1 });

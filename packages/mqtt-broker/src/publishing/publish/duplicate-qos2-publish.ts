@@ -17,7 +17,7 @@ import { NO_POSITION } from '../../sessions/delivery/qos2-log-position-codec.js'
 import type { IncomingPacket } from '../../sessions/state/incoming-packets.js';
 import type { LinkToClient } from '../../sessions/state/session.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
-import { reasonOfFailure } from '../../storage/log/storage-reason-code.js';
+import { closeTextOf, refusalOf } from '../../storage/log/storage-reason-code.js';
 import { StoredMessage } from '../../storage/log/stored-message.js';
 import type { RetainedStore } from '../retained/store/retained-store.js';
 import { PendingPublish } from './pending-publish.js';
@@ -73,7 +73,10 @@ export class DuplicateQos2Publish {
         ack.answer = ReasonCode.success;
         link.acks.release();
       },
-      (error: unknown) => link.port.disconnect(reasonOfFailure(error), 'broker'),
+      (error: unknown) => {
+        const refusal = refusalOf(error);
+        link.acks.disconnect(refusal.reason, closeTextOf(refusal));
+      },
     );
   }
 

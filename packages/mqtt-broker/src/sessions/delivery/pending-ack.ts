@@ -1,14 +1,15 @@
 import type { ReasonCode } from '../../protocol/reason-codes.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
+import type { Refusal } from '../../storage/log/storage-reason-code.js';
 
 /** The pending acks of one connection, in packet order (ack-queue.ts). */
 export interface OrderedAcks {
   /** Must be called when the result of a pending ack becomes known. */
   release(): void;
   /** Rejects a packet that was not stored. */
-  fail(ack: PendingAck, reason: ReasonCode, text?: string): void;
+  fail(ack: PendingAck, refusal: Refusal): void;
   /** Closes the connection without an ack, so that the client resends. */
-  disconnect(reason: ReasonCode): void;
+  disconnect(reason: ReasonCode, text?: string): void;
 }
 
 /** The ack of a QoS 1 or 2 PUBLISH that is waiting for storage. */
@@ -19,6 +20,8 @@ export interface PendingAck {
   answer: ReasonCode | undefined;
   /** Why the packet is refused, if the reason code does not say it. */
   refusal?: string | undefined;
+  /** Set if the connection is closed in place of this ack, so that the client resends the packet. */
+  closes?: boolean;
   /** Set if the packet is refused although its message may be stored. */
   mayBeStored?: boolean;
   /** Set while the answer is withheld, because a silent peer has not confirmed the message. */

@@ -1,3 +1,4 @@
+import { lastFailureOf } from '@robustmq/stdx/internal/unknown-outcome';
 import { StorageError } from '@robustmq/storage-adapter';
 import { MqttError } from '../../protocol/errors.js';
 import { ALLOWED_REASON_CODES, ReasonCode } from '../../protocol/reason-codes.js';
@@ -9,8 +10,36 @@ const LIMITS: Partial<Record<StorageError['code'], string>> = {
   RECORD_TOO_LARGE: 'the message is too large to store',
 };
 
-/** Returns the Reason String for the publisher, unless that of the reason code is accurate. */
-export function textOfFailure(failure: unknown): string | undefined {
+/** What a publisher is told about a message that was not stored. */
+export interface Refusal {
+  readonly reason: ReasonCode;
+  /** The Reason String, unless that of the reason code is accurate. */
+  readonly text: string | undefined;
+  /**
+   * When a resend can succeed. `never`: the message itself is at fault. `with space`: consumers may have to empty the disk
+   * first. `later` includes the failures that end this broker, because another one takes the resend.
+   */
+  readonly resend: 'never' | 'with space' | 'later';
+}
+
+export function refusalOf(failure: unknown): Refusal {
+  return {
+    reason: reasonOfFailure(failure),
+    text: textOfFailure(failure),
+    resend: resendAfter(lastFailureOf(failure)),
+  };
+}
+
+function resendAfter(failure: unknown): Refusal['resend'] {
+  if (!(failure instanceof StorageError)) return 'later';
+  if (failure.code === 'RECORD_TOO_LARGE' || failure.code === 'INVALID_ARGUMENT') return 'never';
+  return failure.code === 'DISK_FULL' ? 'with space' : 'later';
+}
+
+/** Returns the Reason String of the DISCONNECT that makes a client resend its message. */
+export const closeTextOf = ({ text }: Refusal): string => text ?? 'a message could not be stored; send it again';
+
+function textOfFailure(failure: unknown): string | undefined {
   if (failure instanceof MqttError && failure.code === 'QUOTA_EXCEEDED') return failure.message;
   return failure instanceof StorageError ? LIMITS[failure.code] : undefined;
 }
