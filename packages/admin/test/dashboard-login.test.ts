@@ -174,11 +174,11 @@ it('routes that http.open does not list require a login or the local token', asy
   expect(await statusFor('/metrics', { authorization: `Basic ${btoa('prometheus:x')}` })).toBe(401);
 });
 
-it('a protected route has the errors of the API, and /status has the code that commands of 0.14.0 expect', async () => {
+it('a protected route has the errors of the API', async () => {
   await using api = await DashboardFixture.start({ set: ['http.open=["health"]'] });
   const bodyOf = async (path: string) => (await fetch(new URL(path, api.url('/')))).json();
   expect(await bodyOf('/metrics')).toMatchObject({ status: 401, code: 'UNAUTHENTICATED' });
-  expect(await bodyOf('/status')).toMatchObject({ status: 401, code: 'LOGIN_NEEDED' });
+  expect(await bodyOf('/status')).toMatchObject({ status: 401, code: 'UNAUTHENTICATED' });
   const port = Number(new URL(api.url('/')).port);
   await expect(fetchStatus({ host: '127.0.0.1', port, token: undefined })).rejects.toThrow(
     'requires a login for its status',

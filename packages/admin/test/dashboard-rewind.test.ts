@@ -128,8 +128,6 @@ it('lists a rewind as an event', async () => {
   await api.rewind({ clientId: 'local' });
   expect((await api.ask('/events?type=sessionRewound')).body.items).toMatchObject([{ clientId: 'local', nodeId: 1 }]);
   expect(JSON.stringify((await api.ask('/events')).body)).toContain('"type":"sessionRewound"');
-  const asOfPreviousRelease = await api.askAsPeer?.('events', { anyKind: 'rewound', limit: 100 });
-  expect(asOfPreviousRelease).toMatchObject({ events: [{ kind: 'rewound' }] });
 });
 
 it('retries while the session moves, but not forever', async () => {

@@ -81,7 +81,7 @@ async function fail(api: DashboardFixture, name: string): Promise<void> {
   await worker.close();
 }
 
-it('pages queues and share groups by name, also on a node that ignores the page and the search', async () => {
+it('pages queues and share groups by name', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await declare(api, ['a', 'a-b', 'a.c', 'b']); // as subscriptions, `a` is the third
@@ -89,26 +89,18 @@ it('pages queues and share groups by name, also on a node that ignores the page 
   await api.broker.broker.admin.shareGroups.delete('aa');
   await (await api.broker.connect()).subscribe(['$share/c/x', '$share/b/other', '$share/d/x']);
 
-  const query = async (name: never, { queuePage, search, withoutQueues, ...known }: Record<string, unknown>) => ({
-    answers: [{ ...Object(await api.askAsPeer?.(name, known as never)), node: 1 }],
-    missing: [],
-  });
-  const onOldNode = (list: typeof listQueues | typeof listShareGroups, input: object) => (cursor: string | undefined) =>
-    list.run(list.input.parse({ ...input, cursor }) as never, { cluster: { query } } as never);
-  for (const from of [onOldNode, (list: Parameters<typeof onOldNode>[0], input: object) => reader(api, list, input)]) {
-    expect(await pagesOf(from(listQueues, { limit: 2 }), 'name')).toEqual([
-      ['a', 'a-b'],
-      ['a.c', 'aa'],
-      ['b', 'z'],
-    ]);
-    const states = await pagesOf(from(listQueues, { limit: 1 }), 'state');
-    expect(states.join()).toBe('active,active,active,deleted,active,active');
-    expect(await pagesOf(from(listQueues, { limit: 1, search: 'B' }), 'name')).toEqual([['a-b'], ['b']]);
-    const groups = async (input: object) =>
-      (await pagesOf(from(listShareGroups, { limit: 2, ...input }), 'group')).flat();
-    expect(await groups({ includeQueues: false })).toEqual(['b', 'c', 'd']);
-    expect(await groups({ search: 'C' })).toEqual(['a.c', 'c']);
-  }
+  expect(await pagesOf(reader(api, listQueues, { limit: 2 }), 'name')).toEqual([
+    ['a', 'a-b'],
+    ['a.c', 'aa'],
+    ['b', 'z'],
+  ]);
+  const states = await pagesOf(reader(api, listQueues, { limit: 1 }), 'state');
+  expect(states.join()).toBe('active,active,active,deleted,active,active');
+  expect(await pagesOf(reader(api, listQueues, { limit: 1, search: 'B' }), 'name')).toEqual([['a-b'], ['b']]);
+  const groups = async (input: object) =>
+    (await pagesOf(reader(api, listShareGroups, { limit: 2, ...input }), 'group')).flat();
+  expect(await groups({ includeQueues: false })).toEqual(['b', 'c', 'd']);
+  expect(await groups({ search: 'C' })).toEqual(['a.c', 'c']);
 });
 
 it('measures only the queues of a page, and summarizes the problems of all', async () => {

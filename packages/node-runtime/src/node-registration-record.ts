@@ -20,7 +20,7 @@ const nodeRecordSchema = z.object({
   /** The host:port of each service, by name: `grpc`, `mqtt.tcp`, … */
   addresses: z.record(z.string(), z.string()),
   version: z.string(),
-  /** Tells the features of the node's release. Absent for 0.14.0. */
+  /** Tells the features of the node's release. A node of 0.15.0 refuses users with claims if it is absent. */
   featureLevel: z.number().optional(),
   /** Whether the node has the setting `journal.replication_factor`. Absent in records written by 0.14.0. */
   isFactorSet: z.boolean().optional(),

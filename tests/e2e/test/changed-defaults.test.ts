@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
-import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { launcherOf } from '../src/earlier-server.js';
 import { eventually } from '../src/eventually.js';
-import { freePort, PLAINTEXT, runCommand, SECRET, ServerProcess } from '../src/server-process.js';
+import { freePort, runCommand, SECRET, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
-const launcher = launcherOf('a1ccd54a') ?? '';
+const launcher = launcherOf('b8b43a8c') ?? '';
 const TIMEOUT_MS = 240_000;
 const KEPT = { 'mqtt.auth.anonymous': 'loopback', 'mqtt.auth.session_takeover': 'any' };
 
@@ -21,15 +21,6 @@ const flagsOf = (set: Record<string, string>) => Object.entries(set).flatMap((on
 async function check(dataPath: string, set: Record<string, string> = {}) {
   const { code, stdout, stderr } = await runCommand(['config', 'check', '--data-path', dataPath, ...flagsOf(set)]);
   return { code, text: stdout + stderr };
-}
-
-async function expectNoDifference(cluster: ServingTogether): Promise<void> {
-  for (const node of NODES)
-    await eventually(async () => {
-      const { stdout } = await runCommand(['status', '--no-json', '--data-path', cluster.pathOf(node)]);
-      expect(stdout).toMatch(/ready/);
-      expect(stdout).not.toMatch(/differs|restart required/);
-    });
 }
 
 afterEach(cleanUp);
@@ -142,38 +133,20 @@ afterEach(cleanUp);
   );
 
   it(
-    'with plaintext peers fails the check until it has the step, and identical files show no difference',
+    'with a stored configuration is told to put the step there',
     async () => {
-      await using cluster = await ServingTogether.prepare(NODES);
-      await Promise.all(NODES.map((node) => cluster.run(node, KEPT, { launcher })));
-      const set = { ...cluster.settingsOf(1), ...KEPT };
-      expect(await check(cluster.pathOf(1), set)).toMatchObject({
-        code: 78,
-        text: expect.stringMatching(/refuse the other nodes.*grpc\.tls\.from_secret = false/),
-      });
-      expect((await check(cluster.pathOf(1), { ...set, ...PLAINTEXT })).code).toBe(0);
-      await cluster.end(1, 'SIGTERM');
-      await cluster.run(1, { ...KEPT, ...PLAINTEXT });
-      await expectNoDifference(cluster);
-    },
-    TIMEOUT_MS,
-  );
-
-  it(
-    'with joined nodes and a stored configuration is upgraded under load',
-    async () => {
-      await using cluster = await ServingTogether.prepare(NODES);
-      const set = { 'mqtt.cluster.drain_delay': '0s' };
+      await using cluster = await ServingTogether.prepare([1]);
       const env = { ROBUSTMQ_GRPC__SECRET: SECRET };
-      const run = (...args: string[]) =>
-        runCommand([...args, '--data-path', cluster.pathOf(1), ...flagsOf(cluster.settingsOf(1, 'join'))], { env });
+      const set = { join: cluster.grpcOf(1) };
+      const flags = flagsOf({ ...cluster.settingsOf(1, 'join'), ...set });
+      const run = (...args: string[]) => runCommand([...args, '--data-path', cluster.pathOf(1), ...flags], { env });
       const apply = async (text: string) => {
         writeFileSync(join(cluster.directory, 'cluster.toml'), `mqtt.limits.max_inflight = 1024\n${text}`);
         expect(await run('config', 'apply', join(cluster.directory, 'cluster.toml'), '--yes')).toMatchObject({
           code: 0,
         });
       };
-      await Promise.all(NODES.map((node) => cluster.run(node, set, { launcher, env, peers: 'join' })));
+      await cluster.run(1, set, { launcher, env, peers: 'join', args: ['--bootstrap'] });
       await apply('');
       await run('users', 'add', 'ann', '--generate');
       await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
@@ -181,15 +154,23 @@ afterEach(cleanUp);
       expect((await run('config', 'check')).stderr).toMatch(/anonymous clients.*add to the stored configuration/);
       await apply('mqtt.auth.anonymous = "loopback"\n');
       expect(await run('config', 'check')).toMatchObject({ code: 0, stderr: '' });
-      await untilReplicated(cluster.http.values());
-      for (const node of NODES) {
-        await cluster.end(node, 'SIGTERM');
-        await cluster.run(node, set, { env, peers: 'join' });
-        await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());
-        await load.allGoOn();
-        if (node === 1) await expectNoDifference(cluster);
-      }
+      await cluster.end(1, 'SIGTERM');
+      await cluster.run(1, set, { env, peers: 'join' });
+      await load.allGoOn();
       expect((await load.end()).faults).toEqual([]);
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'with plaintext peers fails the check, which names the release to upgrade to first',
+    async () => {
+      await using cluster = await ServingTogether.prepare(NODES);
+      await Promise.all(NODES.map((node) => cluster.run(node, KEPT, { launcher })));
+      expect(await check(cluster.pathOf(1), { ...cluster.settingsOf(1), ...KEPT })).toMatchObject({
+        code: 78,
+        text: expect.stringMatching(/runs release 0\.14\.0.* Upgrade all nodes to 0\.15\.0 first/),
+      });
     },
     TIMEOUT_MS,
   );

@@ -1,7 +1,7 @@
 // The gRPC port of built servers: its generated secret, how commands find it, and TLS between the nodes.
 
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http2';
 import { createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,6 @@ import {
   generatedSecretOf,
   PLAINTEXT,
   runCommand,
-  SECRET,
   type ServerOptions,
   ServerProcess,
 } from '../src/server-process.js';
@@ -183,25 +182,10 @@ it(
 );
 
 (launcher ? it : it.skip)(
-  'commands reach a server of the previous release, which has no secret or no TLS',
+  'commands reach a server of the previous release',
   async () => {
-    const earlier = { launcher: launcher ?? '' };
-    const { grpc } = await start('open', earlier).ready();
+    const { grpc } = await start('earlier', { launcher: launcher ?? '' }).ready();
     expect(await commandAt(grpc, 'users', 'list')).toMatchObject({ code: 0 });
-
-    const [address, http, file] = [await freeAddress(), await freeAddress(), join(directory, 'node.toml')];
-    const lines = [`grpc = { bind = "${address}", secret = "${SECRET}" }`, `http.bind = "${http}"`];
-    await writeFile(file, [...lines, `meta.peers.1 = "${address}"`].join('\n'));
-    const cwd = join(directory, 'home');
-    await mkdir(cwd);
-    const set = { 'grpc.bind': address, 'http.bind': http };
-    await start('home/data', { ...earlier, set, args: ['--config', file] }).ready();
-    for (const from of [cwd, directory])
-      for (const command of [
-        ['users', 'list'],
-        ['publish', 'a', 'b'],
-      ])
-        expect(await runCommand([...command, '--config', file], { cwd: from })).toMatchObject({ code: 0 });
   },
   TIMEOUT_MS,
 );

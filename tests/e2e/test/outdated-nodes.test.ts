@@ -1,4 +1,4 @@
-// 0.13.0 is too old for a rolling upgrade. Whichever node starts beside the other release is refused.
+// 0.14.0 is too old for a rolling upgrade. Whichever node starts beside the other release is refused.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -14,12 +14,12 @@ import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
 const SETTINGS = { ...PLAINTEXT, 'mqtt.cluster.drain_delay': '0s' };
-const launcher = launcherOf('30dde87e') ?? '';
+const launcher = launcherOf('b8b43a8c') ?? '';
 const OLD = { launcher };
 const SECRET = 'a-secret-of-this-test-0123456789-abcdefgh';
 const env = { ROBUSTMQ_GRPC__SECRET: SECRET };
 const TIMEOUT_MS = 180_000;
-const ADVICE = /runs release 0\.13\.0, .* Upgrade all nodes to 0\.14\.0 first, or stop all nodes/;
+const ADVICE = /runs release 0\.14\.0, .* Upgrade all nodes to 0\.15\.0 first, or stop all nodes/;
 
 afterEach(cleanUp);
 
@@ -32,15 +32,15 @@ async function expectRefusal(server: ServerProcess, code: number, advice: RegExp
 
 const expectNewNodeRefused = (server: ServerProcess) => expectRefusal(server, 78, ADVICE);
 const expectOldNodeRefused = (server: ServerProcess) =>
-  expectRefusal(server, 69, /runs release 0\.13\.0, .* Upgrade node \d, and keep its node_id/);
+  expectRefusal(server, 69, /runs release 0\.14\.0, .* Upgrade node \d, and keep its node_id/);
 
 async function membersOf(cluster: ServingTogether): Promise<string> {
   return (await runCommand(['members', 'list', '--json', '--data-path', cluster.pathOf(1)], OLD)).stdout;
 }
 
-(launcher ? describe : describe.skip)('beside running nodes of 0.13.0', () => {
+(launcher ? describe : describe.skip)('beside running nodes of 0.14.0', () => {
   it(
-    'an upgraded node is refused in every role, and 0.13.0 runs on its directory again',
+    'an upgraded node is refused in every role, and 0.14.0 runs on its directory again',
     async () => {
       await using cluster = await ServingTogether.prepare([...NODES, 4]);
       const peers = NODES;
@@ -119,7 +119,7 @@ async function membersOf(cluster: ServingTogether): Promise<string> {
 });
 
 (launcher ? it : it.skip)(
-  'a node of 0.13.0 is stopped in every role beside current nodes, and joins once it is upgraded',
+  'a node of 0.14.0 is stopped in every role beside current nodes, and joins once it is upgraded',
   async () => {
     await using cluster = await ServingTogether.prepare(NODES);
     await Promise.all(NODES.map((node) => cluster.run(node, SETTINGS, OLD)));

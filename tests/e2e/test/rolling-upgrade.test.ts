@@ -62,7 +62,12 @@ async function upgrade(): Promise<void> {
     expect(kick.stdout || kick.stderr).toMatch(/on node 2 is disconnected/);
     expect((await run(2, 'clients', 'kick', 'pump-1')).stdout).toMatch(/on node 1 is disconnected/);
     expect(await run(2, 'reload')).toMatchObject({ code: 0 });
-    expect(await run(1, 'status')).toMatchObject({ code: 0 });
+    // The nodes have identical settings, so the releases must agree on the defaults that they compare.
+    for (const node of [1, 2])
+      expect(await run(node, 'status', '--no-json')).toMatchObject({
+        code: 0,
+        stdout: expect.not.stringMatching(/differs|restart required/),
+      });
   };
 
   await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);

@@ -50,12 +50,11 @@ afterEach(cleanUp);
     await untilReplicated(journals());
     for (const node of brokers) {
       const { code, text } = await run(node, 'stop', '--when-safe');
-      // The first stop leaves only a broker of the previous release, which continues alone.
-      const isPaused = isTwo && node === 5;
-      expect({ code, text, warns: text.includes(PAUSE) }).toMatchObject({ code: 0, warns: isPaused });
+      expect({ code, text, warns: text.includes(PAUSE) }).toMatchObject({ code: 0, warns: isTwo });
       await cluster.end(node, 'SIGKILL');
-      if (isPaused)
-        await eventually(async () => expect((await run(4, 'status')).text).toContain('The cluster has an outage'));
+      const other = node === 4 ? 5 : 4;
+      if (isTwo)
+        await eventually(async () => expect((await run(other, 'status')).text).toContain('The cluster has an outage'));
       else await feed.goesOn();
       await start(node, 'current');
       await untilUpdated(cluster.http.get(node) ?? '', journals());
@@ -68,37 +67,6 @@ afterEach(cleanUp);
     }
     const said = isTwo ? `${PAUSE} while one is down` : 'tolerates 1 node failure';
     await eventually(async () => expect((await run(4, 'status')).text).toContain(said));
-    await feed.endsWhole();
-  },
-  600_000,
-);
-
-(launcher ? it : it.skip)(
-  'with one voter, the messages get a second replica after the last node is upgraded, and keep it in a downgrade',
-  async () => {
-    await using cluster = await ServingTogether.prepare([1, 2, 3]);
-    const start = (node: number, release: { launcher?: string }) => {
-      const roles = node === 1 ? 'meta' : 'journal,broker';
-      return cluster.run(node, { ...PLAINTEXT, roles, 'mqtt.cluster.drain_delay': '0s' }, { peers: [1], ...release });
-    };
-    const restart = async (node: number, release: { launcher?: string }) => {
-      expect(await cluster.end(node, 'SIGTERM')).toBe(0);
-      await start(node, release);
-      await feed.goesOn();
-    };
-    const replication = async () => {
-      const { stdout } = await runCommand(['journal', 'replication', '--json', '--data-path', cluster.pathOf(1)]);
-      return JSON.parse(stdout);
-    };
-
-    await Promise.all([1, 2, 3].map((node) => start(node, { launcher })));
-    const feed = await SteadyFeed.start(cluster.addresses.slice(1), 10);
-    for (const node of [2, 3]) await restart(node, {});
-    expect(await replication()).toMatchObject({ replicationFactor: 1 });
-    await restart(1, {});
-    await eventually(async () => expect(await replication()).toMatchObject({ replicationFactor: 2, done: true }));
-    for (const node of [2, 3, 1]) await restart(node, { launcher });
-    expect(await replication()).toMatchObject({ replicationFactor: 2 });
     await feed.endsWhole();
   },
   600_000,

@@ -95,7 +95,7 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     dataPath: directory.path,
     addresses: Object.fromEntries(addressesOf(node)),
     activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
-    state: { ...localState(node), replicatesRelaxedShards: undefined }, // only peers need it
+    state: localState(node),
     brokenLinks: facts.cluster?.peers.lastingLinks,
     waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
     activeBroker,

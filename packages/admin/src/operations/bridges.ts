@@ -123,12 +123,7 @@ export const rejectHeldMessages = defineOperation({
   needs: 'cluster',
   input: OfBridge,
   run: async (input, context) => {
-    const { node, held } = await queryOwner({ name: input.name, resend: false, reject: true }, context);
-    if (held === undefined)
-      throw unavailable(
-        `Node ${node}, which runs ${input.name}, is too old to end a hold.`,
-        'Upgrade that node first.',
-      );
+    const { held = 0 } = await queryOwner({ name: input.name, resend: false, reject: true }, context);
     if (held === 0) return { message: `${input.name} holds no messages.` };
     return {
       message: `${input.name} sends ${plural(held, 'held message')} once more, and stores those that the target rejects as dead letters; \`bridges list\` shows the result.`,

@@ -6,7 +6,6 @@ function stepForViewer({ hasStoredRules }: { readonly hasStoredRules: boolean })
   const facts = {
     hasStoredUsers: true,
     hasStoredRules,
-    hasPeers: false,
     localAnonymous: [],
     localConsumers: [],
     barredUsers: new Map([['ann', ['laptop']]]),

@@ -13,7 +13,6 @@ import {
 export interface InstallationFacts {
   readonly hasStoredUsers: boolean;
   readonly hasStoredRules: boolean;
-  readonly hasPeers: boolean;
   /** The ids of the connected anonymous clients on the machine of their node. */
   readonly localAnonymous: readonly string[];
   /** The ids of the Kafka consumers on the machine of their node, with or without a login. */
@@ -35,7 +34,7 @@ export interface Installation {
 export interface ChangedDefault {
   /** What changes, and the step. */
   readonly text: string;
-  /** Set if a restart would refuse connected clients or peers. */
+  /** Set if a restart would refuse connected clients. */
   readonly refuses?: string | false | undefined;
 }
 
@@ -58,18 +57,16 @@ const mayHaveLogins = (installation: Installation): boolean =>
   installation.loaded.config.mqtt.plugins.length > 0 ||
   mayHaveUsers(installation);
 
-const peerEncryption: Check = ({ loaded: { config, given }, facts }) =>
+const peerEncryption: Check = ({ loaded: { config, given } }) =>
   config.grpc.tls.from_secret === true &&
   !given.has('grpc.tls.from_secret') &&
   config.join === undefined && {
-    text: 'the gRPC port uses TLS, so plaintext nodes, etcdctl and connectMeta() cannot reach it. To keep plaintext, add on every node the line: grpc.tls.from_secret = false',
-    refuses: facts?.hasPeers && 'the other nodes',
+    text: 'the gRPC port uses TLS, so etcdctl and connectMeta() cannot reach it. To keep plaintext, add on every node the line: grpc.tls.from_secret = false',
   };
 
-const generatedSecret: Check = ({ loaded: { config }, facts }) =>
+const generatedSecret: Check = ({ loaded: { config } }) =>
   (config.grpc.secret ?? config.grpc.tls.ca ?? config.join) === undefined && {
     text: 'the gRPC port needs a secret. A single server generates one for the commands of its own account and of root. For other accounts and etcdctl, set grpc.secret. For a cluster, stop all nodes, and give them the same grpc.secret',
-    refuses: facts?.hasPeers && 'the other nodes',
   };
 
 const openRoutes: Check = ({ loaded: { config, given } }) =>

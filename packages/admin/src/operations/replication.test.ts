@@ -48,7 +48,6 @@ it('previews the copies, deletions and resulting sizes, and changes nothing', as
 it.each([
   ['is offline', () => meta.delete({ key: JOURNAL_KEYS.liveNode(5) }), 'the cluster has 4'],
   ['drains', () => put(JOURNAL_KEYS.node(5), { incarnation, configuredFactor: 3, mode: 'drains' }), 'has 4'],
-  ['runs an older release', () => put(JOURNAL_KEYS.node(5), { incarnation }), /older release.* node 5/],
 ])('refuses factor 5, also in a preview, if a node %s', async (_, prepare, message) => {
   await prepare();
   await expect(previewOperation(setReplicationFactor, { replicationFactor: 5 }, admin)).rejects.toThrow(message);

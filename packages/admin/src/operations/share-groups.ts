@@ -1,6 +1,5 @@
 // Shared subscriptions. Each broker reports its own members, and the backlogs if it is the group coordinator.
 
-import { containing } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
 import { PAGE, searchIn, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import { type ShareGroup, ShareGroupList } from '../api-schemas/index.js';
@@ -85,14 +84,8 @@ export const listShareGroups = defineOperation({
   run: async ({ group, search, includeQueues, cursor, limit }, { cluster }) => {
     const query = { group, search, withoutQueues: !includeQueues, after: decodeCursor(cursor), limit: limit + 1 };
     const { groups, missing } = await findGroups(query, cluster);
-    // The page is cut first, because a node that has ignored the filters has only reported up to its limit.
-    const { items, nextCursor } = pageOf(groups, { limit }, (one) => one.subscription);
-    const matches = containing(search);
-    return {
-      items: items.filter((one) => matches(one.group) && (includeQueues || !one.declared)),
-      nextCursor,
-      unreachableNodes: toUnreachableNodes(missing),
-    };
+    const page = pageOf(groups, { limit }, (one) => one.subscription);
+    return { ...page, unreachableNodes: toUnreachableNodes(missing) };
   },
 });
 

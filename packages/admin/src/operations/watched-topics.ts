@@ -58,7 +58,7 @@ export const listSilentTopics = defineOperation({
   },
 });
 
-/** Returns no page if the watching broker is unreachable or not upgraded. */
+/** Returns no page if the watching broker is unreachable. */
 async function findWatched(cluster: PeerQueryFanOut, query: Input<'watched topics'>) {
   const { answers, missing } = await cluster.query('watched topics', query);
   return { page: answers.find(({ page }) => page !== undefined)?.page, missing };

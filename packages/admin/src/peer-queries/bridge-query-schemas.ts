@@ -14,7 +14,7 @@ export const RETRY_BRIDGE = {
     letters: z.number().optional(),
     unrouted: z.number().optional(),
     expired: z.number().optional(),
-    /** The answer to `reject`, which a node of 0.14.0 ignores. */
+    /** The answer to `reject`. */
     held: z.number().optional(),
     hasMore: z.boolean().optional(),
   }),

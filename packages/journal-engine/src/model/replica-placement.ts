@@ -30,8 +30,6 @@ export interface NodeView extends DiskCapacity {
   readonly standing: 'live' | 'gone';
   readonly mode: NodeMode;
   readonly zone?: string | undefined;
-  /** Whether the node's version ignores zones and the replication policy. */
-  readonly isOutdated?: boolean;
   /** See JournalNodeRecord for these two. */
   readonly leftAlone?: 'goes on' | undefined;
   readonly waitsForPeer?: true | undefined;

@@ -150,7 +150,6 @@ const isFull = ({ standing, full, hangs }: NodeView): boolean => standing === 'l
 
 function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | undefined): NodeView[] {
   const { mode = 'serves', leftAlone, waitsForPeer, zone = live?.zone } = record;
-  const isOutdated = record.configuredFactor === undefined;
   const alive = live?.disks ?? (live ? [live] : []);
   const leads = alive.reduce((sum, disk) => sum + disk.leads, 0);
   return disksOf(record).map(({ incarnation, directory }) => {
@@ -172,7 +171,6 @@ function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | und
       standing,
       mode,
       zone,
-      isOutdated,
       leftAlone,
       waitsForPeer,
       isAway,

@@ -13,7 +13,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
-import { appendCapabilities, takesProgress } from '../transport/call-metadata.js';
+import { takesProgress } from '../transport/call-metadata.js';
 import { FrameAssembler, freeFrame, UNSLICED_BYTES_MAX } from '../transport/sliced-frames.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import type { AppendCombiner } from './append-combiner.js';
@@ -66,7 +66,6 @@ export class AppendStream {
       if (this.#state === 'open') this.#state = 'ending';
       this.#endIfIdle();
     });
-    call.sendMetadata(appendCapabilities());
     this.#respond({ kind: 'welcome', windowBytes: this.#deps.windowBytes });
   }
 

@@ -13,11 +13,6 @@ const KEYS = {
   from: 'robustmq-from',
   epoch: 'robustmq-claimed-epoch',
   writer: 'robustmq-claimed-writer',
-  takesIfEnd: 'robustmq-takes-if-end',
-  takesFeedHints: 'robustmq-takes-feed-hints',
-  takesDelay: 'robustmq-takes-delay',
-  takesPriority: 'robustmq-takes-priority',
-  takesSlices: 'robustmq-takes-slices',
   takesProgress: 'robustmq-takes-progress',
 } as const;
 
@@ -76,26 +71,6 @@ export function claimOf(metadata: Metadata): Claim | undefined {
   const writer = metadata.get(KEYS.writer)[0]?.toString();
   if (epoch === undefined) return undefined;
   return writer === undefined ? { epoch: Number(epoch) } : { epoch: Number(epoch), writer };
-}
-
-/**
- * Returns the capabilities that a node announces when an Append stream opens. Release 0.14.0 uses a field only if it is
- * announced.
- */
-export function appendCapabilities(): Metadata {
-  const metadata = pushCapabilities();
-  metadata.set(KEYS.takesIfEnd, 'yes');
-  metadata.set(KEYS.takesFeedHints, 'yes');
-  metadata.set(KEYS.takesDelay, 'yes');
-  metadata.set(KEYS.takesPriority, 'yes');
-  return metadata;
-}
-
-/** The same for a Push stream. */
-export function pushCapabilities(): Metadata {
-  const metadata = new Metadata();
-  metadata.set(KEYS.takesSlices, 'yes');
-  return metadata;
 }
 
 /** Announces that the caller of an Append or Push stream can parse reports of progress. */

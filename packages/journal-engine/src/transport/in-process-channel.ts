@@ -87,7 +87,6 @@ function openStream<Request, Response>(
   const served = Object.assign(server.on('error', fail), {
     metadata,
     write: writerTo(client, method.responseSerialize, method.responseDeserialize),
-    sendMetadata: (headers: Metadata) => defer(() => client.emit('metadata', headers)),
     end: () => close('end'),
   });
   defer(() => handler(served));

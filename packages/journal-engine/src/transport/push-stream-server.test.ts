@@ -17,7 +17,6 @@ function reportsFor(frames: number, metadata: Metadata, disk: 'working' | 'hung'
   let reports = 0;
   const call = Object.assign(new EventEmitter(), {
     metadata,
-    sendMetadata: () => {},
     write: (message: Buffer) => {
       if (isProgress(openMessage(message))) reports++;
     },

@@ -8,7 +8,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Replica } from '../model/meta-records.js';
 import type { PushFrame, PushReply, ReplicaService } from '../model/replica-transport.js';
-import { pushCapabilities, takesProgress } from './call-metadata.js';
+import { takesProgress } from './call-metadata.js';
 import { decodePush, encodeAnswers, encodeProgress } from './push-frame.js';
 import { FrameAssembler } from './sliced-frames.js';
 
@@ -76,6 +76,5 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
     end();
     call.end();
   });
-  call.sendMetadata(pushCapabilities());
   call.write(encodeAnswers([])); // the welcome message
 }

@@ -6,7 +6,6 @@
 import type { Metadata } from '@grpc/grpc-js';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { CLUSTER_ID_KEY } from '../client/grpc-metadata-keys.js';
 import { IDENTITY_KEYS } from '../client/request-id-headers.js';
 import type { StateAccess } from '../client/state-access-interface.js';
 import { MetaError } from '../errors.js';
@@ -70,7 +69,6 @@ export class EtcdClientQuota {
   }
 }
 
-/** A node of release 0.14 sends only the cluster id with its watches. */
 function isOwnClient(metadata: Metadata): boolean {
-  return metadata.get(IDENTITY_KEYS.client).length > 0 || metadata.get(CLUSTER_ID_KEY).length > 0;
+  return metadata.get(IDENTITY_KEYS.client).length > 0;
 }

@@ -131,7 +131,7 @@ it('no alarm is raised while a partitioned peer may have the device', async () =
   cluster.part(c);
   device.publish('freezer/1', '1');
   await seconds(12);
-  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 3, isTooOld: false }] });
+  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 3 }] });
   cluster.join(c);
   await seconds(15);
   expect([alarms(), report(a).state]).toEqual([[], 'watching']);
@@ -151,17 +151,17 @@ it('the topics of a lost response are sent again', async () => {
   expect(alarms()).toEqual([RAISED, CLEARED]);
 });
 
-it('a peer of an earlier release, which ignores polls, pauses alarms and is named', async () => {
+it('a peer that never answers a poll pauses alarms and is named', async () => {
   await publish(a);
   const old = await cluster.start(4);
   dropPolls(a, old);
   Object.assign(watchOf(old), { onFrame: () => {} });
   await seconds(90);
   expect(alarms()).toEqual([]);
-  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 4, isTooOld: true }] });
+  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 4 }] });
 });
 
-it('the time in which a peer of an earlier release may have had the device is not silence', async () => {
+it('the time in which a peer that never answered may have had the device is not silence', async () => {
   watchOf(a).configure(['freezer/# silent=15m']);
   await publish(a);
   const old = await cluster.start(4);

@@ -107,8 +107,6 @@ it.each([
 });
 
 it.each([
-  ['a journal node runs the previous release', () => register(3, {})],
-  ['another node runs the previous release', () => register(9, {})],
   ['a journal node is stopped', () => meta.delete({ key: keyOf('registration', 3) })],
   ['a journal node runs without peers', () => meta.delete({ key: JOURNAL_KEYS.liveNode(3) })],
 ])('waits while %s', async (_, hinder) => {

@@ -3,7 +3,7 @@
 //
 // Invariants:
 //   - No shard gets fewer replicas than it has. A node that leaves lowers nothing.
-//   - Every node is known to run a release that reports whether the factor is set, so a rolling upgrade copies nothing.
+//   - Every expected node runs, and so has reported whether it sets the factor.
 //   - Every journal node has room for its copies. A full disk would stop a cluster that works.
 
 import { type ReplicationPolicy, updateReplicationPolicy } from '@robustmq/journal-engine/client';
@@ -81,7 +81,7 @@ function factorFor(rows: readonly NodeRow[]): number {
       decommission !== 'removed' && (state !== 'stopped' || journalMode === 'serves'),
   );
   const leavesItOpen = ({ registration, journalMode }: NodeRow) =>
-    registration?.isFactorSet !== undefined && !(registration.isFactorSet && journalMode === 'serves');
+    registration !== undefined && !(registration.isFactorSet && journalMode === 'serves');
   const journals = expected.filter(({ journalMode }) => journalMode === 'serves').length;
   return expected.every(leavesItOpen) ? Math.max(1, Math.min(journals, DEFAULT_FACTOR_MAX)) : 1;
 }

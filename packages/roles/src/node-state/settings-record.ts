@@ -32,7 +32,7 @@ export const SettingsRecord = z.object({
   deferred: z.array(z.string()).optional(),
   /** The digests of the bridges and queues as the broker last wrote them. Absent if they are those in `digests`. */
   written: z.record(z.string(), z.string()).optional(),
-  /** The feature level of the broker's release. Absent for 0.14.0. */
+  /** The feature level of the broker's release. A node of 0.15.0 refuses users with claims if it is absent. */
   featureLevel: z.number().optional(),
   /** Set once the node has run without the broker role (former-brokers.ts). */
   isFormer: z.boolean().optional(),

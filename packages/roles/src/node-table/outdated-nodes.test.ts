@@ -37,13 +37,13 @@ async function beside(version: string, phase?: NodeState['phase']) {
   return { meta, exits, admit, refuse, passSeconds, kill: () => connection.close() };
 }
 
-it.each(['0.2.0', '0.9.0', '0.13.7'])('refuses a node beside a running node of %s', async (version) => {
+it.each(['0.2.0', '0.9.0', '0.14.7'])('refuses a node beside a running node of %s', async (version) => {
   const { admit } = await beside(version, 'standby');
   await expect(admit()).rejects.toMatchObject({ code: 'RELEASE_TOO_OLD', message: expect.stringContaining(version) });
   await expect(admit(1)).resolves.toBeUndefined();
 });
 
-it.each(['0.14.0', '0.14.1', '0.100.0', '1.0.0'])('runs beside a node of %s', async (version) => {
+it.each(['0.15.0', '0.15.1', '0.100.0', '1.0.0'])('runs beside a node of %s', async (version) => {
   const { admit, refuse, passSeconds, exits } = await beside(version, 'running');
   await admit();
   await refuse();
@@ -54,7 +54,7 @@ it.each(['0.14.0', '0.14.1', '0.100.0', '1.0.0'])('runs beside a node of %s', as
 it.each([undefined, 'starting', 'stopping'] as const)(
   'admits a node once the registration of a crashed one has expired, if the process at its address is %s',
   async (phase) => {
-    const { meta, admit, passSeconds, kill } = await beside('0.13.0', phase);
+    const { meta, admit, passSeconds, kill } = await beside('0.14.0', phase);
     await kill();
     const admitted = admit().then(() => listNodes(meta));
     await passSeconds(12);
@@ -63,7 +63,7 @@ it.each([undefined, 'starting', 'stopping'] as const)(
 );
 
 it('stops an outdated node, which then holds up no other node and leaves its id free', async () => {
-  const { meta, admit, refuse, passSeconds, exits } = await beside('0.13.0', 'running');
+  const { meta, admit, refuse, passSeconds, exits } = await beside('0.14.0', 'running');
   await refuse();
   await admit();
   await passSeconds(5);

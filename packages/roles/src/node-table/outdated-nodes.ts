@@ -14,7 +14,7 @@ import { nodeStateOf } from '../node-state/node-state.js';
 import type { NodeRow } from './node-rows.js';
 
 /** The oldest release that may run beside this one. */
-const PEER_RELEASE_MIN = '0.14.0';
+const PEER_RELEASE_MIN = '0.15.0';
 
 /** The `incarnation` of a registration that was taken away. */
 const REFUSED = 'refused';

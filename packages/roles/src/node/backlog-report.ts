@@ -16,7 +16,7 @@ type MeasuredBacklog = Awaited<ReturnType<RunningBroker['admin']['backlogRanking
 
 type DeadLetterUsage = NonNullable<Awaited<ReturnType<RunningBroker['admin']['deadLetterSpace']['measure']>>>;
 
-/** Dead letters are no item, because a node of release 0.14 fails on an unknown kind. */
+/** Dead letters are no item, because the schema of a peer refuses an unknown kind. */
 interface LocalBacklogs {
   readonly items: MeasuredBacklog[];
   readonly deadLetters?: DeadLetterUsage | undefined;

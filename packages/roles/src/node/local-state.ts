@@ -33,7 +33,6 @@ export function localState(node: LocalNode, report?: HealthReport): NodeState {
     ],
     ...(slowPeers.size > 0 && { slowPeers: [...slowPeers].sort((one, other) => one - other) }),
     isHealthy,
-    replicatesRelaxedShards: true,
   };
 }
 

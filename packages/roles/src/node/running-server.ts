@@ -190,18 +190,10 @@ export async function withStartedServer(loaded: LoadedConfig): Promise<Config> {
 
 /** Returns the configuration with the credentials of the server at a gRPC address. Errors: ACCESS_DENIED. */
 export function withAccessTo(address: Address, loaded: LoadedConfig, { callsMetadata = false } = {}): Promise<Config> {
-  const askStatus = () =>
-    httpAddress(loaded)
-      .then(fetchStatus)
-      .then(
-        ({ cluster, dataPath }) => (cluster === loaded.config.cluster_name ? dataPath : undefined),
-        () => undefined,
-      );
   return withServerAccess(loaded.config, {
     address,
     callsMetadata,
     isModeGiven: loaded.given.has('grpc.tls.from_secret'),
-    askStatus,
   });
 }
 
@@ -262,7 +254,7 @@ async function grpcBind(loaded: LoadedConfig): Promise<Address> {
 
 /** The server has refused /status, because `http.open` lacks it and the command lacks the admin token. */
 export class StatusNeedsLogin extends RuntimeError {
-  /** Undefined for a server of 0.14.0. */
+  /** Undefined until the server has opened that port. */
   readonly grpcPort: number | undefined;
 
   constructor(url: string, grpcPort: unknown) {

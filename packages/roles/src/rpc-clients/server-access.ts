@@ -2,7 +2,6 @@
 // that server's data directory. A command that runs elsewhere asks the port where the directory is. Anyone can listen
 // on a port, so the directory counts only if its running server has that address.
 
-import { stat } from 'node:fs/promises';
 import { type Address, type Config, isLoopback, parseAddress, RuntimeError } from '@robustmq/node-runtime';
 import type { ProbedPort } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock as clock } from '@robustmq/stdx/clock';
@@ -26,13 +25,11 @@ interface Target {
   readonly callsMetadata: boolean;
   /** Whether the settings say if the nodes use TLS, as opposed to the default. */
   readonly isModeGiven?: boolean;
-  /** Asks a server of the previous release for its data directory, which its gRPC port does not reveal. */
-  readonly askStatus?: () => Promise<string | undefined>;
 }
 
 /** Returns the settings with which to call the server. Errors: ACCESS_DENIED if it uses TLS, and they lack its secret. */
 export async function withServerAccess(config: Config, target: Target): Promise<Config> {
-  const { address, callsMetadata, isModeGiven, askStatus } = target;
+  const { address, callsMetadata, isModeGiven } = target;
   const { grpc, meta, join } = config;
   const listed = [...meta.peers.values(), ...(join ?? [])];
   const callsEtcd = callsMetadata && meta.backend === 'etcd';
@@ -41,7 +38,7 @@ export async function withServerAccess(config: Config, target: Target): Promise<
   const port = named || callsOthers || (callsEtcd && grpc.secret !== undefined) ? undefined : await locate(address);
   const found = named ?? (await serverOn(port?.dataPath, address));
   const { access, addresses } = found?.server ?? {};
-  // A server of the previous release has addresses but no `access`, and may have found the file of a later one.
+  // For `config check`: a server of 0.14.0 has addresses but no `access`, and may have found the secret of a later one.
   const isEarlier = addresses?.['grpc'] !== undefined && access === undefined;
   // In etcd, the cluster's name selects the metadata, so another server's name must not replace it.
   if (callsEtcd && access !== undefined && access.clusterName !== config.cluster_name) return config;
@@ -70,11 +67,9 @@ export async function withServerAccess(config: Config, target: Target): Promise<
     );
   }
 
-  // Plaintext exposes the secret, so only a directory that the user has named or owns can turn TLS off.
+  // Plaintext exposes the secret, so only a directory that the user has named can turn TLS off.
   if (!grpc.tls.from_secret || port?.usesTls) return config;
-  if (named) return access !== undefined || (isEarlier && !isModeGiven) ? withTls(false) : config;
-  const told = isModeGiven ? undefined : await serverOn(await askStatus?.(), address);
-  return told && told.server.access === undefined && (await isOwn(told.dataPath)) ? withTls(false) : config;
+  return named && (access !== undefined || (isEarlier && !isModeGiven)) ? withTls(false) : config;
 }
 
 async function locate(address: Address): Promise<ProbedPort | undefined> {
@@ -104,9 +99,4 @@ async function serverOn(dataPath: string | undefined, address: Address): Promise
 function isSame(one: Address, other: Address): boolean {
   const hostOf = ({ host }: Address): string => (host === 'localhost' ? '127.0.0.1' : host);
   return one.port === other.port && hostOf(one) === hostOf(other);
-}
-
-async function isOwn(dataPath: string): Promise<boolean> {
-  const { uid } = await stat(dataPath);
-  return uid === (process.getuid?.() ?? uid);
 }

@@ -19,14 +19,11 @@ import { CLIENTS, Traffic } from './traffic.js';
 export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
   const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults?.map(faultNamed));
   const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
-  const { ids } = plan;
+  const { ids, directLink } = plan;
   const settings = {
     'mqtt.cluster.message_shards': plan.messageShards,
     ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
   };
-  // The upgrade from 0.14.0 requires that all brokers select the direct link, or none.
-  const isUpgrade = releases.some(({ isEarlier }) => isEarlier);
-  const directLink = isUpgrade && plan.directLink === 'every second' ? 'all' : plan.directLink;
   const cluster = new Cluster(run, { nodes: plan.nodes, ids, releases, settings, directLink });
   run.tell(
     'cluster',

@@ -9,7 +9,7 @@ import { DAY_MS, type Run } from './features.js';
 export const STREAM_ROOT = 's';
 /** The topics of a stream that begins in memory. */
 export const MEMORY_ROOT = 'm';
-/** Every reader may join every queue. Unlike `consumers = "*"`, the previous release accepts this too. */
+/** Every reader may join every queue. */
 const SHARE_RULES = ['allow subscribe #'];
 
 /** Each of these queues may have a stream to itself, so that a count of offsets is a count of its messages. */

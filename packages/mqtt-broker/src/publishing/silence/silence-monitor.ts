@@ -88,7 +88,7 @@ export class SilenceMonitor {
   report(): SilenceReport {
     const waitingFor = [...this.#polls]
       .filter(([, { knownUntil }]) => this.#now - knownUntil > 2 * TIMES.poll)
-      .map(([{ node, isHeard }, { round }]) => ({ node, isTooOld: isHeard && round === 0 }));
+      .map(([{ node }]) => ({ node }));
     const running = waitingFor.length > 0 ? 'paused' : 'watching';
     const state = this.#rules.length === 0 ? 'off' : this.isLoaded ? running : 'loading';
     const graceMs = Math.max(0, this.table.interruptedAt + GRACE - this.#now) * 1000;

@@ -64,7 +64,7 @@ export interface SilenceCounts {
 export interface SilenceReport extends SilenceCounts {
   /** `paused`: no alarm is raised until the nodes in `waitingFor` respond. */
   readonly state: 'off' | 'loading' | 'watching' | 'paused' | 'standby';
-  readonly waitingFor: readonly { readonly node: number; readonly isTooOld: boolean }[];
+  readonly waitingFor: readonly { readonly node: number }[];
   /** The remaining time that clients have to reconnect after a start. */
   readonly graceMs: number;
   /** Forgotten topics, which are not watched until they are resumed or get a configured limit. */
