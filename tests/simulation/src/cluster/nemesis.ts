@@ -2,7 +2,8 @@
 //
 // Invariants:
 //   - If the cluster says that it tolerates a failure, it serves during any one.
-//   - A fault that lasts 30 s is reported in the health checks, which `status` shows.
+//   - A fault that lasts 30 s is reported in the health checks, which `status` shows. A new metadata leader restarts all
+//     leases, so after a lost quorum those 30 s count from its return.
 
 import type { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
@@ -19,6 +20,9 @@ export class Nemesis {
   readonly #traffic: Traffic;
   /** When each fault began. */
   readonly #beginnings: number[] = [];
+  /** The nodes of the faults in progress. */
+  readonly #faulty: ClusterNode[] = [];
+  #quorumReturnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(cluster: Cluster, traffic: Traffic) {
     this.#cluster = cluster;
@@ -46,6 +50,7 @@ export class Nemesis {
     run.faults[name] = (run.faults[name] ?? 0) + 1;
     run.tell(node.name, `${name}${ms > 0 ? ` for ${ms / 1000} s` : ''}`);
     cluster.activeFaults++;
+    this.#faulty.push(node);
     const end = await begin(site);
     const check = async () => {
       await run.pause(NOTICED_MS);
@@ -56,6 +61,10 @@ export class Nemesis {
     await Promise.all([run.pause(ms), isChecked && check(), during?.()]);
     await this.#traffic.checkAccess();
     await end?.();
+    const { voters } = cluster;
+    if (2 * voters.filter((voter) => this.#faulty.includes(voter)).length >= voters.length)
+      this.#quorumReturnedMs = run.nowMs;
+    this.#faulty.splice(this.#faulty.indexOf(node), 1);
     await configurationOf(cluster).checkRules(this.#traffic);
     cluster.activeFaults--;
     run.tell(node.name, `${name} has ended`);
@@ -75,13 +84,18 @@ export class Nemesis {
   }
 
   async #checkReport(fault: string): Promise<void> {
-    const { nodes, run } = this.#cluster;
+    const { run } = this.#cluster;
+    run.count('checks of the health');
+    if (!(await run.until(() => this.#reportsProblem(), this.#quorumReturnedMs + NOTICED_MS - run.nowMs)))
+      run.violate(`no node reports a problem 30 s after the ${fault}`);
+  }
+
+  async #reportsProblem(): Promise<boolean> {
+    const { nodes } = this.#cluster;
     const reports = await Promise.all(nodes.map((node) => (node.server?.isPaused ? undefined : node.health())));
     const checks = reports.flatMap((health) => Object.values(health?.checks ?? {}));
-    run.count('checks of the health');
     // `status` shows clock skew, but not as a problem, because no node can tell which clock is wrong.
     const hasSkew = reports.some((health) => health?.checks['clock']?.detail !== undefined);
-    if (checks.length > 0 && !hasSkew && checks.every(({ ok, degraded }) => ok && !degraded))
-      run.violate(`no node reports a problem 30 s after the ${fault}`);
+    return checks.length === 0 || hasSkew || checks.some(({ ok, degraded }) => !ok || degraded);
   }
 }
