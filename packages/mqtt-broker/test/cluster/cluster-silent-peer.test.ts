@@ -90,6 +90,20 @@ describe.each(['stored', 'not stored'])('A message that is %s', (how) => {
     expect([again.log, reader.payloads]).toEqual([[`pubrec ${packetId} 0x00`], ['x']]);
   });
 
+  it('arrives once at QoS 2 if its client moves to another broker and resends it', async () => {
+    const readers = [reader, await subscriber(a, 't', 2), await subscriber(b, 't', 2)];
+    const packetId = publisher.publish('t', 'x', { qos: 2 });
+    await seconds(3);
+    await cluster.during(publisher.drop());
+    const moved = await cluster.connect(b, durable('p', { acks: 'manual' }));
+    moved.publish('t', 'x', { qos: 2, packetId, dup: true });
+    await seconds(1);
+    cluster.join(a, c);
+    await seconds(1);
+    expect(moved.log).toEqual([`pubrec ${packetId} 0x00`]);
+    expect(readers.map(({ payloads }) => payloads)).toEqual([['x'], ['x'], ['x']]);
+  });
+
   it('is never acknowledged if its own broker stops first, which does not wait for the silent one', async () => {
     publisher.publish('t', 'x');
     await seconds(3);
