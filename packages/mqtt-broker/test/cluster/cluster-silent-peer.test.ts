@@ -182,6 +182,19 @@ it('A will for a silent broker holds no move, and arrives when that broker retur
   expect(reader.payloads).toEqual(['gone']);
 });
 
+it('A will is kept until the silent broker has it, so it outlasts its own broker', async () => {
+  const readers = [await subscriber(b, 'wills'), await subscriber(c, 'wills')];
+  const device = await cluster.connect(a, { clientId: 'device', will: will('gone') });
+  cluster.part(a, c);
+  await seconds(3);
+  await cluster.during(device.drop());
+  await seconds(1);
+  expect(readers.map(({ payloads }) => payloads)).toEqual([['gone'], []]);
+  cluster.kill(a);
+  await seconds(30);
+  expect(readers.map(({ payloads }) => payloads)).toEqual([['gone'], ['gone']]);
+});
+
 it('A delayed message is kept until the silent broker has it, and holds no other topic', async () => {
   const [reader, other] = [await subscriber(c, 't'), await subscriber(b, 'other')];
   const publisher = await cluster.connect(b, { clientId: 'p' });
@@ -241,6 +254,19 @@ describe('While the buffer for a silent broker fills', () => {
     cluster.join(a, c);
     await seconds(1);
     expect(labels(reader)).toHaveLength(sent);
+  });
+
+  it('no will is dropped', async () => {
+    const devices: ScriptedClient[] = [];
+    for (let number = 1; number <= 30; number++) {
+      const last = { ...will(labelledPayload(`${number}`, 8 * KiB)), topicName: 't' };
+      devices.push(await cluster.connect(a, { clientId: `device ${number}`, will: last }));
+    }
+    await silence();
+    await cluster.during(Promise.all(devices.map((device) => device.drop())));
+    cluster.join(a, c);
+    await seconds(12);
+    expect(labels(reader).toSorted()).toEqual(devices.map((_, index) => `${index + 1}`).toSorted());
   });
 
   it('the pause ends within half the keep alive', async () => {

@@ -75,7 +75,7 @@ beforeEach(() => {
   wills = new WillPublisher({
     clock,
     logger,
-    publishPath: { publishWill: step('will', 'will') },
+    publishPath: { publishWill: step('will', 'will'), forwarding: { lateOutcomeOf: () => undefined } },
     permissions: { mayPublish: () => 'allow' },
     shards: { streams: {} },
   } as never);
