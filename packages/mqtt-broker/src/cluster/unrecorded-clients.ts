@@ -1,6 +1,6 @@
 // Tracks which broker has each client without a session record: a clean session without a will. A broker that hangs may
-// still hold unacknowledged messages of such a client, and store them when it resumes. The client must therefore wait
-// for that broker before it connects to another, while all other clients are admitted.
+// still hold unacknowledged messages of such a client, and store them when it resumes. The client therefore connects to
+// another broker only when that one has replied or is evicted, and its stored messages wait until that one is fenced.
 //
 //   clients    u8 1 if the clients have arrived or 0 if they have left, then a u48 key for each
 //
@@ -17,7 +17,7 @@ import { FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 
 /**
- * How long a client may be refused because of its writes on another broker. Storage may be unreachable from that broker
+ * How long a client may be held back because of its writes on another broker. Storage may be unreachable from that broker
  * only, and that must not lock a client out. The manual promises 60 s, which leaves a second for the last refusal to
  * arrive.
  */
@@ -31,6 +31,7 @@ type Peer = Pick<PeerConnection, 'epoch' | 'isRefused' | 'lastHeard' | 'send'>;
 
 interface UnrecordedClientsDeps {
   readonly clock: Clock;
+  readonly isListed: (epoch: number) => boolean;
   /** Returns whether the broker instance is running, or is not yet fenced. */
   readonly mayAct: (epoch: number) => boolean;
 }
@@ -43,6 +44,8 @@ export class UnrecordedClients {
   #leaving: number[] = [];
   /** The peers that understand the frame, each with its clients. */
   readonly #peers = new Map<Peer, ChurnSet<number>>();
+  /** The evicted brokers for whose fence a client waits. */
+  readonly #awaited = new Map<Peer, { readonly fenced: Promise<void>; readonly resolve: () => void }>();
 
   constructor(deps: UnrecordedClientsDeps) {
     this.#deps = deps;
@@ -67,6 +70,7 @@ export class UnrecordedClients {
   /** Tells the peers which clients have left, and forgets fenced brokers. To be called periodically. */
   flush(): void {
     for (const peer of this.#peers.keys()) if (!this.#deps.mayAct(peer.epoch)) this.#peers.delete(peer);
+    for (const [peer, { resolve }] of this.#awaited) if (!this.#mayStore(peer) && this.#awaited.delete(peer)) resolve();
     const left = this.#leaving.filter((key) => this.#local.get(key) === 0 && this.#local.delete(key));
     this.#leaving = [];
     send(this.#peers.keys(), CHANGE.left, left);
@@ -87,20 +91,43 @@ export class UnrecordedClients {
     }
   }
 
-  /**
-   * Returns the epochs of the other brokers that may still store a message of the client. A broker whose process has
-   * ended stores nothing more.
-   */
+  /** Returns the epochs of the other listed brokers that may still store a message of the client. */
   holdersOf(clientId: string): number[] {
-    const { clock, mayAct } = this.#deps;
-    const epochs: number[] = [];
+    return this.#holders(clientId, ({ epoch }) => this.#deps.isListed(epoch)).map(({ epoch }) => epoch);
+  }
+
+  /** Resolves when no evicted broker can still store a message of the client. Returns undefined if none can. */
+  whenFenced(clientId: string): Promise<unknown> | undefined {
+    const evicted = this.#holders(clientId, ({ epoch }) => !this.#deps.isListed(epoch));
+    return evicted.length === 0 ? undefined : Promise.all(evicted.map((peer) => this.#fenceOf(peer)));
+  }
+
+  #fenceOf(peer: Peer): Promise<void> {
+    const known = this.#awaited.get(peer);
+    if (known !== undefined) return known.fenced;
+    let resolve = () => {};
+    const fenced = new Promise<void>((settle) => {
+      resolve = settle;
+    });
+    this.#awaited.set(peer, { fenced, resolve });
+    return fenced;
+  }
+
+  #holders(clientId: string, isWanted: (peer: Peer) => boolean): Peer[] {
+    const holders: Peer[] = [];
     let key: number | undefined;
-    for (const [{ epoch, isRefused, lastHeard }, keys] of this.#peers) {
-      if (keys.size === 0 || isRefused || clock.now() - lastHeard.nowMs >= REFUSING_MS_MAX) continue;
+    for (const [peer, keys] of this.#peers) {
+      if (keys.size === 0 || !isWanted(peer)) continue;
       key ??= keyOf(clientId);
-      if (keys.has(key) && mayAct(epoch)) epochs.push(epoch);
+      if (keys.has(key) && this.#mayStore(peer)) holders.push(peer);
     }
-    return epochs;
+    return holders;
+  }
+
+  /** A broker whose process has ended stores nothing more. */
+  #mayStore({ epoch, isRefused, lastHeard }: Peer): boolean {
+    const { clock, mayAct } = this.#deps;
+    return !isRefused && clock.now() - lastHeard.nowMs < REFUSING_MS_MAX && mayAct(epoch);
   }
 }
 
