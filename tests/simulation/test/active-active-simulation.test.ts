@@ -42,6 +42,10 @@ describe('active-active brokers under chaos', () => {
     expect(violationsOf(await simulate({ from: 885, seeds: 4, seconds: 15 }))).toEqual([]);
   });
 
+  it('pass a QoS 2 message of a share group to one member, once', async () => {
+    expect(violationsOf(await simulate({ from: 50_348, seeds: 4, seconds: 15 }))).toEqual([]);
+  });
+
   it('handle or dead-letter each message of a work queue, in order, with one shard and with several', async () => {
     const reports = await simulate({ from: 100_000, seeds: 6, seconds: 15 });
     expect(violationsOf(reports)).toEqual([]);

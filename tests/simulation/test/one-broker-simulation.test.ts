@@ -25,5 +25,9 @@ describe('a single broker that restarts, under chaos', () => {
     expect(violationsOf(await simulate({ from: 200_001, seeds: 6, seconds: 15 }))).toEqual([]);
   });
 
+  it('passes a QoS 2 message of a share group to one member, once', async () => {
+    expect(violationsOf(await simulate({ from: 50_001, seeds: 4, seconds: 15 }))).toEqual([]);
+  });
+
   rewindsAreCorrect(simulate);
 });

@@ -27,6 +27,8 @@
 //   31 delegation  JSON                                    delegation-frames.ts
 //   32 handover, 33 runningJob                             share-group-frames.ts
 //   34 clients     u8 change, then u48 keys                unrecorded-clients.ts
+//   35 namedAssignment                                     share-group-frames.ts
+//   36 transfers   JSON                                    transfer-frames.ts
 //   40 compaction  JSON                                    operations/compaction/round-frames.ts
 //
 // Frames of type 16 and above are numbered. The sequence number is implicit: both sides count these frames, starting at
@@ -71,6 +73,8 @@ export const FrameType = {
   handover: 32,
   runningJob: 33,
   clients: 34,
+  namedAssignment: 35,
+  transfers: 36,
   compaction: 40,
 } as const;
 

@@ -58,6 +58,10 @@ export function packSession(session: TransferredSession): object {
       offset,
       ...(publishedAtMs === undefined ? [] : [publishedAtMs]),
     ]),
+    // By the index of the handshake. They need the feature `namedHandshakes`.
+    sources: handshakes.some(({ subscription }) => subscription !== undefined)
+      ? handshakes.flatMap(({ subscription }, index) => (subscription === undefined ? [] : [[index, subscription]]))
+      : undefined,
     received,
     contents,
   };
@@ -67,6 +71,7 @@ export function packSession(session: TransferredSession): object {
 export function unpackSession(clientId: string, packed: Readonly<Record<string, unknown>>): TransferredSession {
   const numbers = (value: unknown, name: string) => list(value, name).map((one) => wholeNumber(one, name));
   const rows = (name: string) => list(packed[name], name).map((row) => numbers(row, name));
+  const sources = new Map(packed['sources'] === undefined ? [] : rows('sources').map(([at, number]) => [at, number]));
   return {
     record: decodeSessionRecord(clientId, Buffer.from(text(packed['record'], 'record'))).record,
     revision: packed['revision'] === undefined ? undefined : wholeNumber(packed['revision'], 'revision'),
@@ -81,10 +86,11 @@ export function unpackSession(clientId: string, packed: Readonly<Record<string, 
       packed['saved'] === undefined
         ? undefined
         : decodeSavedInflight(Buffer.from(text(packed['saved'], 'saved'), 'base64')),
-    handshakes: rows('handshakes').map(([kind = 0, packetId = 0, shard = 0, offset = 0, publishedAtMs]) => ({
+    handshakes: rows('handshakes').map(([kind = 0, packetId = 0, shard = 0, offset = 0, publishedAtMs], index) => ({
       kind: KINDS[kind] ?? 'done',
       packetId,
       at: { shard, offset, publishedAtMs },
+      subscription: sources.get(index),
     })),
     received: numbers(packed['received'], 'received'),
     contents: rows('contents').map(([packetId = 0, content = 0]) => [packetId, content]),

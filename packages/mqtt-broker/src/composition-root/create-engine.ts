@@ -69,6 +69,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     queueLetters: () => letters.queueLetters,
     deletions: () => queues.deletions,
     queueReconciler: () => queues.queueReconciler,
+    transfers: () => queues.transfers,
   });
   const publishing = createPublishingComponents({ ...context, ...delivery });
   const letters = createDeadLetterComponents(
@@ -76,7 +77,10 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     { queues: () => queues.queues },
   );
   const messagePath = { ...context, ...delivery, ...publishing, ...letters };
-  const queues: QueueComponents = createQueueComponents(messagePath, { streamChanges: () => admin.streamChanges });
+  const queues: QueueComponents = createQueueComponents(messagePath, {
+    streamChanges: () => admin.streamChanges,
+    sessionLog: () => sessions.sessionLog,
+  });
   const sessions = createSessionComponents({ ...messagePath, ...queues }, recoveredState);
   const connect = createConnectComponents({ ...messagePath, ...queues, ...sessions });
   const compaction = createCompaction({ ...messagePath, ...queues });

@@ -1,6 +1,7 @@
 // The components that hold sessions and their subscriptions, and recover them.
 
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { allSupport } from '../cluster/broker-list.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import { ClientIdTakeover } from '../engine/session-lifecycle/client-id-takeover.js';
 import { PendingWrites } from '../engine/session-lifecycle/migration/pending-writes.js';
@@ -67,7 +68,14 @@ export function createSessionComponents(
 
   // The log of QoS 2 handshakes.
   const sessionLog = new Qos2SessionLog(
-    { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
+    {
+      storage,
+      clock,
+      logger,
+      transferred: deps.transferred,
+      entriesMax: options.sessionLogEntriesMax,
+      messageBytes: () => logSize().bytes,
+    },
     recoveredState,
   );
   // The sessions that have QoS 2 state.
@@ -254,6 +262,7 @@ export function createSessionComponents(
   });
   // Creates each Session, with its delivery and SessionRecordWriter.
   const factory = new SessionFactory({
+    namesHandshakes: () => allSupport(cluster.listed, 'namedHandshakes'),
     options,
     clock,
     stats,

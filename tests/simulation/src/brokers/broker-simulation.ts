@@ -92,6 +92,8 @@ const TINY_INFLIGHT_SEEDS = { from: 150, to: 190 };
 const isInRange = (seed: number, { from, to }: typeof PAGE_SEEDS): boolean => seed % 200 >= from && seed % 200 < to;
 /** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
 const REWINDS_FROM_SEED = 10_000;
+/** In these seeds, the members of the share group subscribe at QoS 2. */
+const QOS_2_GROUP_SEEDS = { from: 50_000, to: 100_000 };
 /** From this seed on, the clients of active-active brokers form a work queue. Odd seeds have several message shards. */
 const WORK_QUEUE_FROM_SEED = 100_000;
 const DECLARED_QUEUE_FROM_SEED = 150_000;
@@ -230,7 +232,11 @@ class BrokerSimulation {
       calmSinceMs,
       claimsMs: this.#storage.claimsMs,
     };
-    const plans = [...drawClients(setup.fork('clients'), serving), ...(this.#rewinder ? [this.#rewinder.plan] : [])];
+    const groupQoS = seed >= QOS_2_GROUP_SEEDS.from && seed < QOS_2_GROUP_SEEDS.to ? 2 : 1;
+    const plans = [
+      ...drawClients(setup.fork('clients'), serving, groupQoS),
+      ...(this.#rewinder ? [this.#rewinder.plan] : []),
+    ];
     this.#clients = this.#workQueue ? [] : plans.map((plan) => this.#client(plan));
   }
 

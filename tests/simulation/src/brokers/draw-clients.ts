@@ -11,7 +11,7 @@ export const JOBS = 'jobs';
  * Generates the clients of a seed: publishers, long-lived and short-lived persistent sessions, clean sessions, a share
  * group, and competitors for an exclusive filter.
  */
-export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[] {
+export function drawClients(prng: Prng, serving: Serving, groupQoS: 1 | 2): readonly ClientPlan[] {
   const publishers = prng.between(1, 3);
   const pace = prng.pick([0.5, 1, 1, 3]);
   const plan = (clientId: string, more: Partial<ClientPlan>): ClientPlan => ({
@@ -45,8 +45,8 @@ export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[]
       expirySeconds: 0,
       filters: ['t/#', 'free/#'].map((filter) => ({ filter, qos: prng.pick([1, 2]) })),
     }),
-    plan('job0', { filters: [{ filter: 'shared/#', qos: 1, group: 'g' }] }),
-    plan('job1', { filters: [{ filter: 'shared/#', qos: 1, group: 'g' }] }),
+    plan('job0', { filters: [{ filter: 'shared/#', qos: groupQoS, group: 'g' }] }),
+    plan('job1', { filters: [{ filter: 'shared/#', qos: groupQoS, group: 'g' }] }),
   ];
   plans.push(plan('passing', { topics: ['free/passing'] })); // not stored: no persistent session subscribes
   for (let i = 0; i < publishers; i++) {

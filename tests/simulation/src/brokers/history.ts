@@ -6,7 +6,7 @@
 //     messages sent after it heals.
 //   - A message that was acknowledged before another was sent arrives first, unless one has QoS 0. With several message
 //     shards, that holds only for the same publisher.
-//   - A QoS 2 message arrives once.
+//   - A QoS 2 message arrives once, and in a share group at only one member.
 //   - The messages of a publisher arrive in order, across topics and across QoS 1 and 2. The exception is a rejected
 //     message whose response was lost with the connection: the publisher resends it after later messages. With streams,
 //     order holds per topic, and not at all while they change.
@@ -182,9 +182,10 @@ export class History {
     const before = seen.get(payload) ?? 0;
     seen.set(payload, before + 1);
     if (this.#deps.isRewound?.(arrival) && before > 0) return;
-    const group = this.subscriptions.some((one) => one.client === client && one.group !== undefined);
+    const group = this.subscriptions.find((one) => one.client === client && one.group !== undefined)?.group;
+    const hasArrived = before > 0 || (qos === 2 && group !== undefined && this.#hasReachedOther(group, arrival));
     const isRepeated = this.#isOfConnection(client, qos) && (this.messages.get(payload)?.times ?? 0) > 1;
-    if (qos === 2 && before > 0 && !group && !isRepeated) this.#violate(`${client} got ${payload} twice at QoS 2`);
+    if (qos === 2 && hasArrived && !isRepeated) this.#violate(`${client} got ${payload} twice at QoS 2`);
     if (topic === WILLS) return;
     const message = this.messages.get(payload);
     if (!message || message.topic !== topic) {
@@ -196,6 +197,12 @@ export class History {
     if (before > 0 || group || message.delaySeconds > 0 || this.#deps.changesStreams) return;
     this.#checkOrder(message, arrival);
     if (qos > 0 && !this.#deps.hasStreams) this.#checkEarlier(message, arrival);
+  }
+
+  #hasReachedOther(group: string, { client, payload }: Arrival): boolean {
+    return this.subscriptions.some(
+      (one) => one.group === group && one.client !== client && this.#arrived.get(one.client)?.has(payload),
+    );
   }
 
   /**

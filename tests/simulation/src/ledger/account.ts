@@ -12,8 +12,8 @@ export interface Entry {
   readonly id: string;
   readonly sentMs: number;
   readonly isDelayed: boolean;
-  /** Whether a share group passes it to the session of its member, as it does at QoS 2. */
-  readonly isTransferred: boolean;
+  /** Whether a share group may pass it to a clean member at QoS 2, with whose session it is then discarded. */
+  readonly mayEndWithMember: boolean;
   ackedMs?: number;
   /** Whether it was acknowledged while the queue was known to exist. Otherwise it may or may not be queued. */
   isOwed: boolean;

@@ -230,15 +230,15 @@ export class Ledger {
 
   #discardableCopies(
     { isRewound }: Account,
-    { sentMs, deliveredMs, hasFailed, isTransferred, mayRepeat, replays = 0 }: Entry,
+    { sentMs, deliveredMs, hasFailed, mayEndWithMember, mayRepeat, replays = 0 }: Entry,
     atMs: number,
   ): number {
     if (sentMs > atMs) return 0;
     // A kill can lose an acknowledgement.
     const isRequeued = isRewound || this.#gaps.some(({ fromMs, toMs }) => toMs >= sentMs && fromMs <= atMs);
     const isQueued = deliveredMs === undefined || (deliveredMs <= atMs && (mayRepeat === true || isRequeued));
-    // A message that is queued again keeps its copy among the dead letters, or in the member's session.
-    return replays + Number(isQueued) + Number(isRequeued && (hasFailed === true || isTransferred));
+    // A message that is queued again keeps its copy among the dead letters, or in a clean member's session.
+    return replays + Number(isQueued) + Number(isRequeued && (hasFailed === true || mayEndWithMember));
   }
 }
 

@@ -11,7 +11,7 @@ import type { CurrentPermissions } from '../../access/policy-permissions.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { UndeliveredRetainedTracker } from '../../publishing/retained/delivery/undelivered-retained-tracker.js';
 import type { ReplaySubscriptions } from '../../publishing/streams/replay-subscriptions.js';
-import type { DeadLetterWriter, GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
+import type { Assignment, DeadLetterWriter, GroupAssignment } from '../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../../sessions/delivery/durable-inflight.js';
 import type { InflightMemory } from '../../sessions/delivery/inflight-allowance.js';
@@ -59,6 +59,8 @@ export interface SessionFactoryDeps {
   readonly cursors: CursorCommitter;
   readonly shareDispatcher: Pick<ShareDispatcher, 'deadLetterWriter'>;
   readonly replays: Pick<ReplaySubscriptions, 'mustReadBefore'>;
+  /** Returns whether all brokers have the feature `namedHandshakes`. */
+  readonly namesHandshakes: () => boolean;
   readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
   readonly onFenced: (session: SessionToWrite) => void;
@@ -116,9 +118,15 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     const replayedAt = step.kind === 'replayed' ? fromLoggedPosition(step.at).at : undefined;
     if (replayedAt !== undefined) {
       this.session.replayed ??= new ReplayedOffsets();
-      this.session.replayed.add(replayedAt);
+      this.session.replayed.add({ at: replayedAt, subscription: step.subscription });
     }
-    this.#broker.sessionLog.appendStep(this.session, step, outcome);
+    const isUnnamed = step.kind === 'replaysChanged' && !this.#broker.namesHandshakes();
+    this.#broker.sessionLog.appendStep(this.session, isUnnamed ? { ...step, subscription: undefined } : step, outcome);
+  }
+
+  subscriptionOf(assignment: Assignment): number | undefined {
+    if (assignment.kind === 'group') return assignment.source && this.session.numberInGroup(assignment);
+    return this.#broker.namesHandshakes() ? assignment.owner.progress?.subscription : undefined;
   }
 
   grantFor(message: OutgoingMessage, at: StoredAt): ReturnType<PersistentSessionDeliveryDeps['grantFor']> {
@@ -129,12 +137,15 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     return this.session.fewFilters();
   }
 
-  groupGrantFor(message: OutgoingMessage): ReturnType<PersistentSessionDeliveryDeps['groupGrantFor']> {
-    return this.session.groupGrantFor(message);
+  groupGrantFor(message: OutgoingMessage, number?: number): ReturnType<PersistentSessionDeliveryDeps['groupGrantFor']> {
+    return this.session.groupGrantFor(message, number);
   }
 
-  replayGrantFor(message: OutgoingMessage): ReturnType<PersistentSessionDeliveryDeps['replayGrantFor']> {
-    return this.session.replayGrantFor(message);
+  replayGrantFor(
+    message: OutgoingMessage,
+    number?: number,
+  ): ReturnType<PersistentSessionDeliveryDeps['replayGrantFor']> {
+    return this.session.replayGrantFor(message, number);
   }
 
   deadLetterWriter(assignment: GroupAssignment): DeadLetterWriter | undefined {

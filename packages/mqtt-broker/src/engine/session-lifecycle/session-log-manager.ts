@@ -5,7 +5,13 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { loadSessions } from '../../sessions/state/load-sessions.js';
-import { type RecoveredLog, type RecoveryDeps, recoverSessionLog } from '../../sessions/state/session-log-recovery.js';
+import type { GroupTransfers } from '../../sessions/state/session-log-entry.js';
+import {
+  type RecoveredLog,
+  type RecoveryDeps,
+  readTransfers,
+  recoverSessionLog,
+} from '../../sessions/state/session-log-recovery.js';
 import { STANDALONE_EPOCH } from '../../sessions/state/session-record.js';
 import type { SessionStore, StoredSession } from '../../sessions/state/session-store.js';
 import type { OpenShards } from '../../storage/log/opened-shard-types.js';
@@ -34,6 +40,7 @@ export interface OpenedLog extends RecoveredLog {
 
 const NOTHING: RecoveredLog = {
   sessions: new Map(),
+  transfers: [],
   snapshotAt: 0,
   messageEnds: 0,
   scannedBytes: 0,
@@ -77,21 +84,42 @@ export class SessionLogManager {
       return sinceOf.get(clientId);
     });
     const sessions = new Map(own.sessions);
-    for (const [epoch, since] of byHolder)
-      for (const [clientId, session] of (await this.recover(epoch, (one) => since.get(one))).sessions)
-        sessions.set(clientId, session);
+    const transfers = [...own.transfers];
+    for (const [epoch, since] of byHolder) {
+      const theirs = await this.recover(epoch, (one) => since.get(one));
+      for (const [clientId, session] of theirs.sessions) sessions.set(clientId, session);
+      transfers.push(...theirs.transfers);
+    }
     const needsSnapshot = byHolder.size > 0 || own.needsSnapshot;
-    return { ...own, sessions, needsSnapshot };
+    return { ...own, sessions, transfers, needsSnapshot };
   }
 
   /** Reads the session log of a stopped broker. Errors: StorageError. */
   readonly recover = async (epoch: number, sinceOf: RecoveryDeps['firstEpochOf']): Promise<RecoveredLog> => {
-    const { storage } = this.#deps;
-    const name = this.#nameOf(epoch);
-    const id = (await storage.listShards(name)).find((one) => one === name);
+    const id = await this.#find(epoch);
     if (id === undefined) return NOTHING; // it stopped before creating its log
     return await this.#recover(id, await this.endsNow(), sinceOf);
   };
+
+  /** Reads the transfers of share groups in a peer's session log, unless that is deleted. Errors: StorageError. */
+  readonly transfersOf = async (epoch: number): Promise<readonly GroupTransfers[]> => {
+    const id = await this.#find(epoch);
+    if (id === undefined) return [];
+    try {
+      return await readTransfers(
+        id,
+        this.#recoveryDeps(await this.endsNow(), () => undefined),
+      );
+    } catch (error) {
+      if ((await this.#find(epoch)) === undefined) return [];
+      throw error;
+    }
+  };
+
+  async #find(epoch: number): Promise<ShardId | undefined> {
+    const name = this.#nameOf(epoch);
+    return (await this.#deps.storage.listShards(name)).find((one) => one === name);
+  }
 
   /** Returns the log end offsets of the message shards, including appends by peers. Errors: StorageError. */
   readonly endsNow = async (): Promise<readonly number[]> => {
@@ -113,18 +141,13 @@ export class SessionLogManager {
   }
 
   #recover(id: ShardId, ends: readonly number[], firstEpochOf: RecoveryDeps['firstEpochOf']): Promise<RecoveredLog> {
+    return recoverSessionLog(id, this.#recoveryDeps(ends, firstEpochOf));
+  }
+
+  #recoveryDeps(ends: readonly number[], firstEpochOf: RecoveryDeps['firstEpochOf']): RecoveryDeps {
     const { storage, logger, shards, delayedShard, losses, onProgress } = this.#deps;
     const messageShards = shards.ids.slice(0, ends.length); // a shard may have been added since
-    return recoverSessionLog(id, {
-      storage,
-      logger,
-      messageShards,
-      ends,
-      delayedShard,
-      firstEpochOf,
-      losses,
-      onProgress,
-    });
+    return { storage, logger, messageShards, ends, delayedShard, firstEpochOf, losses, onProgress };
   }
 
   #nameOf(epoch: number): string {

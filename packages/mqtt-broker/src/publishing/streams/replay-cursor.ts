@@ -39,7 +39,7 @@ export interface ReplayFields {
   readonly consumer: string;
   readonly onProgress: (replay: ReplayCursor) => void;
   readonly onCommitted: (replay: ReplayCursor) => void;
-  /** By shard, the messages that the session itself resends or has resent, for this replay or for a share group. */
+  /** By shard, the messages that the session itself resends or has resent, for this replay or for an unnamed source. */
   readonly resentOffsets: readonly (ReadonlySet<number> | undefined)[];
   /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
   readonly isAcknowledged: boolean;
@@ -240,15 +240,17 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   wants(message: OutgoingMessage, offset: number): boolean {
     if (this.until !== undefined && offset >= this.until) return false;
     const { shard, session } = this;
-    const wasSent = this.#resentOffsets[shard]?.has(offset) || session.replayed?.wasSent({ shard, offset });
-    if (wasSent && this.#isTheOnlyOne(message)) return false;
+    if (session.replayed?.wasSent(this.record.number, { shard, offset })) return false;
+    const mayBeSent =
+      this.#resentOffsets[shard]?.has(offset) || session.replayed?.wasSent(undefined, { shard, offset });
+    if (mayBeSent && this.#isTheOnlyOne(message)) return false;
     if (this.record.noLocal && message.publisherId === this.session.clientId) return false; // [MQTT-3.8.3-3]
     return topicMatches(this.filter, message.topicName);
   }
 
   /**
-   * Returns whether no share group and no other replay of the session matches the message. If so, a resend of the
-   * message belongs to this replay, which may have ended while its backlog is counted.
+   * Returns whether no share group and no other replay of the session matches the message. If so, an entry of the
+   * session log that names no source belongs to this replay, which may have ended while its backlog is counted.
    */
   #isTheOnlyOne(message: OutgoingMessage): boolean {
     return !this.session.isMemberFor(message) && this.session.replaysOf(message) <= 1;

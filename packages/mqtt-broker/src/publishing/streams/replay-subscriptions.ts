@@ -221,8 +221,8 @@ export class ReplaySubscriptions {
     const { streams, ids } = this.#deps;
     const shard = this.shardOf(session, request, record) ?? streams.coveringOrThrow(filter).shard;
     if (existing !== undefined) this.#unregister(existing);
-    const forgotten = how === 'restart' ? forgetReplayed(session) : undefined;
-    const resentOffsets = how === 'resume' ? ids.map((_, n) => session.durable?.resentOffsets(n)) : [];
+    const forgotten = how === 'restart' ? forgetReplayed(session, record) : undefined;
+    const resentOffsets = how === 'resume' ? ids.map((_, n) => session.durable?.resentOffsets(n, record.number)) : [];
     const replay = this.#create(session, {
       record,
       filter,
@@ -376,7 +376,7 @@ export class ReplaySubscriptions {
     this.#unregister(replay);
     replay.isSuperseded = clientKind(session.clientId).movesOwnBacklog; // a bridge has subscribed to the backlog as a range
     if (session.lifetime === 'transient') return;
-    if (session.phase !== 'ended') void forgetReplayed(session);
+    if (session.phase !== 'ended') void forgetReplayed(session, replay.record);
     this.#deps.cursors.forget(replay).catch((error: unknown) => {
       this.#deps.logger.warn({ topicFilter, error: errorMessage(error) }, 'the replay cursor could not be deleted');
     });
@@ -500,10 +500,12 @@ export class ReplaySubscriptions {
   readonly #onCommitted = (replay: ReplayCursor): void => {
     const { session, shard } = replay;
     if (session.replayed === undefined) return;
-    // Comparing the cursors of many replays at each commit would take quadratic time.
+    for (const [shard, offset] of replay.committedAt?.entries() ?? [])
+      session.replayed.dropBelow(replay.record.number, { shard, offset });
+    // An entry without a name may be that of any replay. Comparing many cursors at each commit would take quadratic time.
     const replays = (this.#bySession.get(session)?.size ?? 0) > FEW_REPLAYS ? [replay] : this.allOf(session);
     const cursors = replays.filter((one) => one.shard === shard).map(({ committedAt }) => committedAt?.[shard] ?? 0);
-    session.replayed.dropBelow({ shard, offset: Math.min(...cursors) });
+    session.replayed.dropBelow(undefined, { shard, offset: Math.min(...cursors) });
   };
 
   #register(replay: ReplayCursor): void {
@@ -760,9 +762,9 @@ const qosIn = ({ isAcknowledged }: ReplayCursor, { qos }: OutgoingMessage): Outg
   qos === 0 && isAcknowledged ? 1 : qos;
 
 /** A replay must not skip what an earlier one has sent. Resolves with whether a recovery will know that. */
-function forgetReplayed({ replayed, durable }: Session): Promise<boolean> | undefined {
-  replayed?.clear();
-  return replayed && durable?.logReplaysChanged();
+function forgetReplayed({ replayed, durable }: Session, { number }: SubscriptionRecord): Promise<boolean> | undefined {
+  replayed?.forget(number);
+  return replayed && durable?.logReplaysChanged(number);
 }
 
 /**

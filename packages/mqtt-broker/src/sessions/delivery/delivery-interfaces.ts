@@ -139,6 +139,16 @@ export interface GroupAssignment {
   readonly monitoring?: Monitoring | undefined;
   /** Set on the dispatching broker for a message that it hands over when it stops. */
   readonly queue?: { readonly group: string; readonly filter: string } | undefined;
+  /** Set for a persistent member at QoS 2, once all brokers have the feature `namedHandshakes`. */
+  readonly source?: AssignmentSource | undefined;
+}
+
+/** The share group of an assignment, which the member's session log names (sessions/state/transferred-offsets.ts). */
+export interface AssignmentSource {
+  /** `<group>/<filter>` */
+  readonly group: string;
+  /** Returns whether its dispatcher has been replaced. The successor assigns the message again, so it must not be sent. */
+  isRevoked(): boolean;
 }
 
 /**

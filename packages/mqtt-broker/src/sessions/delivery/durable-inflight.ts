@@ -47,6 +47,15 @@ import { WaitingOrigins } from './waiting-origins.js';
 
 export type OutboundStep = 'sent' | 'replayed' | 'received' | 'completed' | 'replaysChanged';
 
+/** See SessionStep. */
+interface LoggedStep {
+  readonly kind: OutboundStep;
+  readonly packetId: number;
+  readonly at: LoggedPosition;
+  readonly subscription?: number | undefined;
+  readonly group?: string | undefined;
+}
+
 /** Callbacks for a session log write. Exactly one is called. */
 export interface StepOutcome {
   readonly then: () => void;
@@ -60,6 +69,7 @@ export interface RestoredDelivery {
   readonly stage: 'sent' | 'released';
   /** Default: 2. Only imported deliveries have QoS 1. */
   readonly qos?: 1 | 2;
+  readonly subscription?: number | undefined;
 }
 
 /** The state with which a session starts on this broker. */
@@ -82,10 +92,7 @@ export interface DurableInflightDeps {
   readonly inflightMax: number;
   readonly allowance?: Pick<InflightAllowance, 'count'> | undefined;
   /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
-  readonly logStep: (
-    step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
-    outcome?: StepOutcome,
-  ) => void;
+  readonly logStep: (step: LoggedStep, outcome?: StepOutcome) => void;
   /** Called when the packet id is persisted, so PUBLISH may be sent or resent. */
   readonly onPacketIdStored: (entry: Inflight) => void;
   /** Called when PUBREC is persisted, so PUBREL may be sent. */
@@ -136,15 +143,18 @@ export class DurableInflight implements PacketIds {
     this.#deps = deps;
     this.#ids = new PacketIdAllocator(this.#entries, { next: from.nextPacketId, inflightMax: deps.inflightMax });
     for (const at of from.done) this.#done.add(at);
-    for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
+    for (const { packetId, at: logged, stage: noted, qos = 2, subscription } of from.deliveries) {
       const { kind, at } = fromLoggedPosition(logged);
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
-      this.#restore({ packetId, qos, kind, at, stage });
+      this.#restore({ packetId, qos, kind, at, stage }, subscription);
     }
     if (from.saved !== undefined) this.#restoreSaved(from.saved);
   }
 
-  #restore({ packetId, qos, kind, at, stage }: Pick<Inflight, 'packetId' | 'qos' | 'kind' | 'at' | 'stage'>): Inflight {
+  #restore(
+    { packetId, qos, kind, at, stage }: Pick<Inflight, 'packetId' | 'qos' | 'kind' | 'at' | 'stage'>,
+    subscription?: number,
+  ): Inflight {
     const unknown = { message: undefined, terms: undefined, assignment: undefined, mayBeDuplicate: false } as const;
     // The compiler cannot see that `kind` and `at` belong together.
     const entry = {
@@ -153,6 +163,7 @@ export class DurableInflight implements PacketIds {
       kind,
       at,
       ...unknown,
+      subscription,
       stage,
       hasLogWriteFailed: false,
       bytes: entryBytesOf(),
@@ -287,10 +298,10 @@ export class DurableInflight implements PacketIds {
     return this.#done.has(at) || this.#restored.has(at);
   }
 
-  /** Yields the offsets of messages that a share group or replay assigned before a restart. */
-  *restoredAssignments(shard: number): Generator<number> {
-    for (const { kind, at } of this.#entries.values())
-      if (kind === 'restoredAssignment' && at.shard === shard) yield at.offset;
+  /** Yields the offsets of messages that this subscription may have assigned before a restart. */
+  *restoredAssignments(shard: number, number: number): Generator<number> {
+    for (const { kind, at, subscription = number } of this.#entries.values())
+      if (kind === 'restoredAssignment' && at.shard === shard && subscription === number) yield at.offset;
   }
 
   add(entry: Inflight): void {
@@ -457,7 +468,7 @@ export class DurableInflight implements PacketIds {
    */
   logStage(entry: InflightEntry): void {
     entry.hasLogWriteFailed = false;
-    const { packetId, stage } = entry;
+    const { packetId, stage, subscription } = entry;
     assert(stage === 'unsent' || stage === 'releasing', 'only a pending stage can be logged');
     const at = toLoggedPosition(entry);
     const then = () => this.#onStored(entry);
@@ -469,7 +480,10 @@ export class DurableInflight implements PacketIds {
       entry.hasLogWriteFailed = true; // retried on the next connection
     };
     const sent = entry.kind === 'replay' ? 'replayed' : 'sent';
-    this.#deps.logStep({ kind: stage === 'unsent' ? sent : 'received', packetId, at }, { then, failed });
+    const group = entry.kind === 'group' && entry.at !== undefined ? entry.assignment?.source?.group : undefined;
+    const step: LoggedStep =
+      stage === 'unsent' ? { kind: sent, packetId, at, subscription, group } : { kind: 'received', packetId, at };
+    this.#deps.logStep(step, { then, failed });
   }
 
   /**
@@ -516,7 +530,8 @@ export class DurableInflight implements PacketIds {
     for (const entry of this.inResendOrder()) {
       if (entry.qos !== 2) continue;
       const isReleased = entry.stage === 'released' || entry.stage === 'releasing';
-      yield { kind: isReleased ? 'released' : 'sent', packetId: entry.packetId, at: toLoggedPosition(entry) };
+      const { packetId, subscription } = entry;
+      yield { kind: isReleased ? 'released' : 'sent', packetId, at: toLoggedPosition(entry), subscription };
     }
     for (const at of this.#done.values()) yield { kind: 'done', packetId: 0, at };
   }

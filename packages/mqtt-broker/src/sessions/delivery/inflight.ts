@@ -26,6 +26,8 @@ interface Handshake {
    * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
    */
   terms: SubscriptionGrant | undefined;
+  /** See QoS2SnapshotEntry. */
+  readonly subscription: number | undefined;
   /** Whether it is recorded as discarded. It keeps its packet id, because the client may still acknowledge it. */
   isDropped?: boolean;
   /** Set from its restoration until its first resend. Earlier messages may be unread until then. */
@@ -91,8 +93,8 @@ interface ReplayEntry extends Handshake {
 }
 
 /**
- * A QoS 2 message that a share group or a replay assigned before a restart or migration. The session log does not say
- * which of the two, so the session's current subscriptions decide how it is resent.
+ * A QoS 2 message that a share group or a replay assigned before a restart or migration. Its `subscription` decides
+ * how it is resent. Without one, the first matching subscription does.
  */
 interface RestoredAssignmentEntry extends Handshake, DeadLetterState {
   readonly kind: 'restoredAssignment';

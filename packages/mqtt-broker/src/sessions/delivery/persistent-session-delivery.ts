@@ -110,9 +110,14 @@ export interface PersistentSessionDeliveryDeps {
   /** Returns filters that cover every message with a grant, or undefined if they are too many to compare. */
   readonly fewFilters: () => readonly string[] | undefined;
   /** Returns the delivery options for a message that a share group assigned before a restart. */
-  readonly groupGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  readonly groupGrantFor: (message: OutgoingMessage, subscription: number | undefined) => SubscriptionGrant | undefined;
   /** Returns the delivery options for a message that a replay sent before a restart. */
-  readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  readonly replayGrantFor: (
+    message: OutgoingMessage,
+    subscription: number | undefined,
+  ) => SubscriptionGrant | undefined;
+  /** Returns the number by which the session log names the subscription of a QoS 2 message, if it may name one. */
+  readonly subscriptionOf: (assignment: Assignment) => number | undefined;
   /** Returns undefined unless the session must store a dead letter if the client rejects this group message. */
   readonly deadLetterWriter: (assignment: GroupAssignment) => DeadLetterWriter | undefined;
   /** Checks read permission before a resend, because the permission may have been revoked. */
@@ -616,6 +621,7 @@ export class PersistentSessionDelivery
       topicName,
       terms,
       assignment,
+      subscription: qos === 2 && at !== undefined && assignment ? this.#deps.subscriptionOf(assignment) : undefined,
       stage,
       mayBeDuplicate,
       hasLogWriteFailed: false,
@@ -864,15 +870,15 @@ export class PersistentSessionDelivery
     { port }: DeliveryLink,
   ): { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant } {
     const { kind, at, qos } = entry;
-    const replayed = kind === 'restoredAssignment' ? this.#deps.replayGrantFor(found) : undefined;
+    const replayed = kind === 'restoredAssignment' ? this.#deps.replayGrantFor(found, entry.subscription) : undefined;
     const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
     const hadStreamOffset = (kind === 'replay' || replayed !== undefined) && port.version === 5;
     if (entry.message !== undefined || at === undefined || !hadStreamOffset) return { message: found, terms };
     return { message: withStreamOffset(found, at.offset, expiryNow(this.#deps.clock, found)), terms };
   }
 
-  #grantForResend(message: OutgoingMessage, { kind, at }: Inflight): SubscriptionGrant | undefined {
-    if (kind === 'restoredAssignment') return this.#deps.groupGrantFor(message);
+  #grantForResend(message: OutgoingMessage, { kind, at, subscription }: Inflight): SubscriptionGrant | undefined {
+    if (kind === 'restoredAssignment') return this.#deps.groupGrantFor(message, subscription);
     return kind === 'subscription' ? this.#deps.grantFor(message, at) : undefined;
   }
 
@@ -1077,9 +1083,9 @@ export class PersistentSessionDelivery
     for (const { at } of this.#sendState?.inflight.values() ?? []) if (at !== undefined) yield at;
   }
 
-  /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
-  resentOffsets(shard: number): ReadonlySet<number> {
-    return new Set(this.#sendState?.inflight.restoredAssignments(shard));
+  /** Returns the offsets of QoS 2 messages that a replay may have assigned before a restart or migration. */
+  resentOffsets(shard: number, subscription: number): ReadonlySet<number> {
+    return new Set(this.#sendState?.inflight.restoredAssignments(shard, subscription));
   }
 
   /** See DurableInflight. */
@@ -1087,9 +1093,9 @@ export class PersistentSessionDelivery
     return this.#sendState?.inflight.resumeReplay(subscription, replay, terms);
   }
 
-  /** Records that the next recovery must forget what the replays have sent. Resolves with whether that is stored. */
-  logReplaysChanged(): Promise<boolean> {
-    const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION } as const;
+  /** Records that the next recovery must forget what a replay has sent. Resolves with whether that is stored. */
+  logReplaysChanged(subscription: number): Promise<boolean> {
+    const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION, subscription } as const;
     return new Promise((resolve) => {
       const then = () => resolve(true);
       const failed = () => resolve(false);

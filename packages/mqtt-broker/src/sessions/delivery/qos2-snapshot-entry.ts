@@ -12,6 +12,8 @@ export interface QoS2SnapshotEntry {
   /** 0 for a message that is `done`. */
   readonly packetId: number;
   readonly at: StoredAt;
+  /** The number of the shared subscription or replay that has sent the message, if the session log names it. */
+  readonly subscription?: number | undefined;
   /** The packet checksum of an inbound message, if known (incoming-packets.ts). */
   readonly content?: number | undefined;
 }

@@ -1,4 +1,5 @@
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
+import type { QoS } from '../../protocol/packets.js';
 import type { ShareMember } from '../routing/share-strategy.js';
 import type { GroupAssignment, OfferOutcome } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
@@ -59,6 +60,10 @@ export interface ConsumerChannel {
   readonly closeText?: string | undefined;
   readonly remoteWorker?: RemoteWorker | undefined;
 }
+
+/** Returns whether the member takes over the QoS 2 messages of this shared subscription. */
+export const takesOver = ({ session, qos }: { readonly session: GroupMember; readonly qos: QoS }): boolean =>
+  qos === 2 && session.lifetime === 'durable';
 
 export const isConsumer = (member: GroupMember): member is Consumer => 'channel' in member;
 

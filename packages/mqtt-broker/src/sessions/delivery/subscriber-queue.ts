@@ -43,6 +43,10 @@ export type QueueOwner = { readonly clientId: string } | { readonly group: strin
 export const shareName = ({ group, filter }: { readonly group: string; readonly filter: string }): string =>
   `$share/${group}/${filter}`;
 
+/** Identifies a share group. Group names contain no slash. */
+export const groupKey = ({ group, filter }: { readonly group: string; readonly filter: string }): string =>
+  `${group}/${filter}`;
+
 const droppedFor = (who: QueueOwner, { topicName: topic }: OutgoingMessage): DroppedMessage => ({
   client: 'clientId' in who ? who.clientId : shareName(who),
   topic,

@@ -4,13 +4,21 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import { Qos2SessionLog } from './qos2-session-log.js';
 import type { SessionState } from './session-log-entry.js';
+import { TransferredOffsets } from './transferred-offsets.js';
 
 it('If there are too many sessions for a snapshot, they are counted once a minute, and only until the limit is exceeded', async () => {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock, shards: new MemoryShards() });
   const id = await storage.createShard('log', { cleanup: 'keep' });
   const { end } = await storage.describeShard(id);
-  const deps = { storage, clock, logger: nullLogger, entriesMax: 0, messageBytes: () => 0 };
+  const deps = {
+    storage,
+    clock,
+    logger: nullLogger,
+    transferred: new TransferredOffsets(),
+    entriesMax: 0,
+    messageBytes: () => 0,
+  };
   const log = new Qos2SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
   const now = { ends: [0], delayedEnd: 0 };
   let sessions = 100_000;
@@ -42,7 +50,14 @@ it('An entry that is pending when a snapshot is taken is stored first, because a
   const storage = new MemoryShardStorage({ clock });
   const id = await storage.createShard('log', { cleanup: 'keep' });
   const { end } = await storage.describeShard(id);
-  const deps = { storage, clock, logger: nullLogger, entriesMax: 0, messageBytes: () => 0 };
+  const deps = {
+    storage,
+    clock,
+    logger: nullLogger,
+    transferred: new TransferredOffsets(),
+    entriesMax: 0,
+    messageBytes: () => 0,
+  };
   const log = new Qos2SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
   const superseded = log.appendState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
   await Promise.all([log.snapshot({ ends: [0], delayedEnd: 0 }, []), superseded]);
@@ -56,7 +71,14 @@ it('asks a full storage to accept its entries and snapshots', async () => {
   const id = await storage.createShard('log', { cleanup: 'keep' });
   const { end } = await storage.describeShard(id);
   const append = jest.spyOn(storage, 'append');
-  const deps = { storage, clock, logger: nullLogger, entriesMax: 10, messageBytes: () => 0 };
+  const deps = {
+    storage,
+    clock,
+    logger: nullLogger,
+    transferred: new TransferredOffsets(),
+    entriesMax: 10,
+    messageBytes: () => 0,
+  };
   const log = new Qos2SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
   const noted = log.appendState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
   await Promise.all([noted, log.snapshot({ ends: [0], delayedEnd: 0 }, [])]);

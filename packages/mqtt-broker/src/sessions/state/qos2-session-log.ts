@@ -13,6 +13,7 @@
 //     PUBCOMP after `released`.
 //   - A snapshot supersedes all earlier entries, which are trimmed once it is stored. Recovery reads one snapshot, a
 //     bounded number of steps, and the messages since the snapshot.
+//   - The step that binds a share group's message to a packet id also names that group, so no crash can separate the two.
 //   - Steps with an epoch below the session's first epoch belong to an ended session of the same client id.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -26,6 +27,7 @@ import { ReasonCode } from '../../protocol/reason-codes.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import { ShardAppender } from '../../storage/log/shard-appender.js';
 import type { StepOutcome } from '../delivery/durable-inflight.js';
+import { fromLoggedPosition } from '../delivery/qos2-log-position-codec.js';
 import type { SavedInflight } from '../delivery/saved-inflight.js';
 import type { Session } from './session.js';
 import {
@@ -33,23 +35,29 @@ import {
   encodeSnapshotStart,
   encodeState,
   encodeStep,
+  encodeTransfers,
+  type GroupTransfers,
   type SessionState,
   type SessionStep,
   type SnapshotStart,
 } from './session-log-entry.js';
 import type { RecoveredLog } from './session-log-recovery.js';
+import { TransferredOffsets } from './transferred-offsets.js';
 
 type LogEnds = Omit<SnapshotStart, 'kind'>;
 
 interface PendingStep {
   readonly session: Session | undefined;
   readonly outcome: StepOutcome | undefined;
+  readonly transfer?: { readonly group: string; readonly at: StoredAt } | undefined;
 }
 
 export interface SessionLogDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Gets the transfer of each stored step, and is part of each snapshot. */
+  readonly transferred: TransferredOffsets;
   /** Number of steps after which a snapshot is due. */
   readonly entriesMax: number;
   /** Returns a counter that increases with the bytes appended to the message shards. */
@@ -87,6 +95,8 @@ export class Qos2SessionLog {
   readonly #deps: SessionLogDeps;
   readonly #id: ShardId;
   readonly #log: ShardAppender<PendingStep>;
+  /** The steps with a transfer that are being written. */
+  readonly #transferring = new Set<PendingStep>();
   /** One failed write fails every step in it. */
   readonly #failures: RateLimitedLog;
   /** The offset of the latest snapshot, and the sum of the message shard ends that it records. */
@@ -114,9 +124,9 @@ export class Qos2SessionLog {
     this.#snapshotEnds = from.messageEnds;
     this.#dueAtBytes = deps.messageBytes() + MESSAGE_BYTES.min - from.scannedBytes;
     const handler = {
-      onStored: ({ outcome }: PendingStep) => outcome?.then(),
-      onRepeated: ({ outcome }: PendingStep) => outcome?.then(),
-      onReleased: ({ outcome }: PendingStep) => outcome?.then(),
+      onStored: (step: PendingStep) => this.#onStored(step),
+      onRepeated: (step: PendingStep) => this.#onStored(step),
+      onReleased: (step: PendingStep) => this.#onStored(step),
       onFailed: (step: PendingStep, error: unknown) => this.#onFailed(step, error),
     };
     const { storage, clock } = deps;
@@ -128,9 +138,22 @@ export class Qos2SessionLog {
     assert(session.lifetime === 'durable', 'only persistent sessions use the session log');
     const { clientId, epoch } = session;
     assert(epoch >= session.born, 'a step must not predate its session');
-    const { kind, packetId, at } = step;
-    const payload = encodeStep({ kind, packetId, at, clientId, epoch });
-    this.#log.enqueue(0, { payload }, { session, outcome });
+    const { kind, packetId, at, subscription, group } = step;
+    const payload = encodeStep({ kind, packetId, at, clientId, epoch, subscription, group });
+    const transfer = group === undefined ? undefined : { group, at: fromLoggedPosition(at).at ?? at };
+    const pending = { session, outcome, transfer };
+    if (transfer !== undefined) this.#transferring.add(pending);
+    this.#log.enqueue(0, { payload }, pending);
+  }
+
+  /** Records transfers that `transferred` has from another log. Rejects if a write fails. */
+  async appendTransfers(entries: readonly GroupTransfers[]): Promise<void> {
+    await Promise.all(encodeAll(entries).map((payload) => this.#append(payload)));
+  }
+
+  /** Resolves when the steps that are pending now are stored or have failed. */
+  settled(): Promise<void> {
+    return this.#log.settled(0);
   }
 
   /**
@@ -210,6 +233,11 @@ export class Qos2SessionLog {
   async snapshot({ ends, delayedEnd }: LogEnds, states: Iterable<SessionState>): Promise<'stored' | 'skipped'> {
     assert(ends.length > 0, 'a snapshot must have message end offsets');
     const records = [{ payload: encodeSnapshotStart({ kind: 'snapshot', ends, delayedEnd }) }];
+    // The states have the handshakes of pending steps, so the snapshot needs their transfers too.
+    const transfers = this.#deps.transferred.entries();
+    for (const { transfer } of this.#transferring)
+      if (transfer) transfers.push({ kind: 'transfers', group: transfer.group, positions: [transfer.at] });
+    for (const payload of encodeAll(transfers)) records.push({ payload });
     for (const state of states) {
       if (records.length > STATES_MAX) {
         this.#pausedUntilMs = this.#deps.clock.now() + OVERSIZE_BACKOFF_MS;
@@ -232,7 +260,18 @@ export class Qos2SessionLog {
     return 'stored';
   }
 
-  #onFailed({ session, outcome }: PendingStep, error: unknown): void {
+  #onStored(step: PendingStep): void {
+    const { transfer, outcome } = step;
+    if (transfer !== undefined) {
+      this.#transferring.delete(step);
+      this.#deps.transferred.add(transfer.group, transfer.at);
+    }
+    outcome?.then();
+  }
+
+  #onFailed(step: PendingStep, error: unknown): void {
+    const { session, outcome } = step;
+    this.#transferring.delete(step);
     outcome?.failed();
     this.#failures.log(
       { error: errorMessage(error), clientId: session?.clientId },
@@ -240,6 +279,13 @@ export class Qos2SessionLog {
     );
     session?.link?.port.disconnect(ReasonCode.implementationSpecificError, 'broker', 'the session could not be stored');
   }
+}
+
+/** Returns one record for each group and shard. */
+function encodeAll(entries: readonly GroupTransfers[]): Buffer[] {
+  const merged = new TransferredOffsets();
+  merged.addAll(entries);
+  return merged.entries().map(encodeTransfers);
 }
 
 function sum(numbers: readonly number[]): number {

@@ -1,13 +1,17 @@
 // Encodes and decodes session log entries, which record the QoS 2 progress of persistent sessions.
 //
-//   byte 0       kind: 1 sent, 2 received, 3 completed, 4 released, 5 snapshot, 6 state
+//   byte 0       kind: 1 sent, 2 received, 3 completed, 4 released, 5 snapshot, 6 state, 7 transfers
 //
 //   1 to 4, one handshake step:
 //     8 bytes      session epoch
 //     2 bytes      packet id
 //     2 + 8 bytes  message shard and offset (see sessions/delivery/qos2-log-position-codec.ts)
 //     4 + n bytes  client id
-//     1 byte       optional, and ignored by release 0.8: 1 turns `sent` into `replayed`, and `completed` into `replaysChanged`
+//     1 byte       optional, and ignored by release 0.8: the source of the message
+//                    1  a replay. This turns `sent` into `replayed`, and `completed` into `replaysChanged`
+//                    2  like 1, followed by 4 bytes: the number of the replay's subscription
+//                    3  a share group, followed by 4 bytes: the number of the subscription, or 0xffffffff if it has
+//                       ended; and by the remainder: `<group>/<filter>`. Only with `sent`
 //
 //   3 with packet id 0 and no position, followed by saved-inflight-format.ts: the in-flight state of one session at a
 //   graceful shutdown. Release 0.8 rejects unknown kinds, but reads this as a step that matches no handshake.
@@ -26,7 +30,17 @@
 //                  2 bytes packet id, 2 + 8 bytes message shard and offset
 //     remainder    per retained inbound packet: 2 bytes packet id, 8 bytes publish time in ms;
 //                  per inbound packet with a checksum (incoming-packets.ts): 2 bytes 0, 4 bytes packet id,
-//                  4 bytes checksum. Older releases read this as the time of packet id 0, which is never used.
+//                  4 bytes checksum. Older releases read this as the time of packet id 0, which is never used;
+//                  per message that names its subscription: 2 bytes 0, 4 bytes 65,536 plus its index among the m,
+//                  4 bytes number. Older releases read this as the checksum of a packet id that cannot occur.
+//
+//   7, the messages that sessions have taken over from one share group (transferred-offsets.ts). They follow entry 5, or
+//   are copied from the log of a stopped broker.
+//     4 + n bytes  `<group>/<filter>`
+//     remainder    per message: 2 + 8 bytes message shard and offset
+//
+// The sources 2 and 3, the subscriptions in entry 6, and entry 7 need the feature `namedHandshakes`. Release 0.15 reads
+// both sources as 1, and skips entry 7.
 //
 // Numbers are big-endian. Appends are atomic, so a snapshot needs no end marker. Storage checks the integrity of every
 // record.
@@ -47,7 +61,8 @@ import { decodeSavedInflight, encodeSavedInflight } from './saved-inflight-forma
  *
  *   - `sent`: a packet id is bound to a message that is about to be sent.
  *   - `replayed`: like `sent`, for a message that its replay must not send again.
- *   - `replaysChanged`: a replay has started or ended, which outdates the earlier `replayed` steps.
+ *   - `replaysChanged`: a replay has started or ended, which outdates its earlier `replayed` steps, and those that
+ *     name no replay. If it names none itself, it outdates all.
  *   - `received`: the client has received the message (PUBREC).
  *   - `completed`: the handshake has finished (PUBCOMP, or the client rejected the message).
  *   - `released`: the client has released a message that it published (PUBREL).
@@ -60,6 +75,17 @@ export interface SessionStep {
   readonly epoch: number;
   readonly packetId: number;
   readonly at: StoredAt;
+  /** The number of the replay or shared subscription, for `sent`, `replayed` and `replaysChanged`. */
+  readonly subscription?: number | undefined;
+  /** `<group>/<filter>`, if a share group has assigned the message that is `sent`. */
+  readonly group?: string | undefined;
+}
+
+export interface GroupTransfers {
+  readonly kind: 'transfers';
+  /** `<group>/<filter>` */
+  readonly group: string;
+  readonly positions: readonly StoredAt[];
 }
 
 export interface SessionState {
@@ -86,7 +112,7 @@ export interface SavedSession {
   readonly inflight: SavedInflight;
 }
 
-export type SessionLogEntry = SessionStep | SessionState | SavedSession | SnapshotStart;
+export type SessionLogEntry = SessionStep | SessionState | SavedSession | SnapshotStart | GroupTransfers;
 
 const STEP_HEAD_BYTES = 25;
 const STEP_CODES: Readonly<Record<StepKind, number>> = {
@@ -97,21 +123,31 @@ const STEP_CODES: Readonly<Record<StepKind, number>> = {
   replayed: 1,
   replaysChanged: 3,
 };
-const OF_REPLAY = 1;
+const SOURCES = { anyReplay: 1, replay: 2, group: 3 } as const;
+const NO_SUBSCRIPTION = 0xffff_ffff;
+/** Above all packet ids. */
+const FIRST_INDEX = 0x1_0000;
 const STEP_KINDS: readonly (StepKind | undefined)[] = [undefined, 'sent', 'received', 'completed', 'released'];
 const QOS2_STAGES: readonly (QoS2Stage | undefined)[] = [undefined, 'sent', 'released', 'done', 'inbound'];
 const SNAPSHOT = 5;
 const STATE = 6;
+const TRANSFERS = 7;
 
 for (const kind of ['sent', 'received', 'completed', 'released'] as const)
   assert(STEP_KINDS[STEP_CODES[kind]] === kind, 'step codes must round-trip', kind);
 /** Encodes a step. Hand-optimized, because every QoS 2 message of a persistent session writes three steps. */
-export function encodeStep({ kind, epoch, packetId, at, clientId }: SessionStep): Buffer {
+export function encodeStep({ kind, epoch, packetId, at, clientId, subscription, group }: SessionStep): Buffer {
   assert(packetId !== 0, 'a handshake step must have a packet id');
   const clientIdBytes = Buffer.byteLength(clientId);
   const isOfReplay = kind === 'replayed' || kind === 'replaysChanged';
-  const bytes = Buffer.allocUnsafe(STEP_HEAD_BYTES + clientIdBytes + (isOfReplay ? 1 : 0));
-  if (isOfReplay) bytes[bytes.length - 1] = OF_REPLAY;
+  const isNamed = group !== undefined || (isOfReplay && subscription !== undefined);
+  const sourceAt = STEP_HEAD_BYTES + clientIdBytes;
+  const bytes = Buffer.allocUnsafe(sourceAt + (isNamed ? 5 + Buffer.byteLength(group ?? '') : Number(isOfReplay)));
+  if (isNamed) {
+    bytes[sourceAt] = group === undefined ? SOURCES.replay : SOURCES.group;
+    bytes.writeUInt32BE(subscription ?? NO_SUBSCRIPTION, sourceAt + 1);
+    if (group !== undefined) bytes.write(group, sourceAt + 5, 'utf8');
+  } else if (isOfReplay) bytes[sourceAt] = SOURCES.anyReplay;
   bytes[0] = STEP_CODES[kind];
   writeU64(bytes, epoch, 1);
   bytes.writeUInt16BE(packetId, 9);
@@ -139,11 +175,22 @@ export function encodeState({ epoch, clientId, kept }: SessionState): Buffer {
   writer.u32(kept.length);
   for (const { kind, packetId, at } of kept)
     writer.u8(QOS2_STAGES.indexOf(kind)).u16(packetId).u16(at.shard).u64(at.offset);
-  for (const { kind, packetId, at, content } of kept) {
+  for (const [index, { kind, packetId, at, content, subscription }] of kept.entries()) {
+    if (subscription !== undefined)
+      writer
+        .u16(0)
+        .u32(FIRST_INDEX + index)
+        .u32(subscription);
     if (kind !== 'inbound') continue;
     if (at.publishedAtMs !== undefined) writer.u16(packetId).u64(at.publishedAtMs);
     if (content !== undefined) writer.u16(0).u32(packetId).u32(content);
   }
+  return writer.finish();
+}
+
+export function encodeTransfers({ group, positions }: GroupTransfers): Buffer {
+  const writer = new ByteWriter(5 + group.length + 10 * positions.length).u8(TRANSFERS).string(group);
+  for (const { shard, offset } of positions) writer.u16(shard).u64(offset);
   return writer.finish();
 }
 
@@ -157,6 +204,7 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
       return { kind: 'snapshot', ends, delayedEnd: reader.u64() };
     }
     if (kind === STATE) return decodeState(reader);
+    if (kind === TRANSFERS) return decodeTransfers(reader);
     const step = STEP_KINDS[kind];
     if (step === undefined) throw corrupt(`kind ${kind}`);
     const epoch = reader.u64();
@@ -164,7 +212,7 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
     const at = { shard: reader.u16(), offset: reader.u64() };
     const clientId = reader.string();
     if (reader.left === 0) return { kind: step, epoch, packetId, at, clientId };
-    if (packetId !== 0) return { kind: step === 'sent' ? 'replayed' : 'replaysChanged', epoch, packetId, at, clientId };
+    if (packetId !== 0) return withSource({ kind: step, epoch, packetId, at, clientId }, reader, bytes);
     return {
       kind: 'saved',
       epoch,
@@ -178,6 +226,21 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
   }
 }
 
+function withSource(step: SessionStep, reader: ByteReader, bytes: Buffer): SessionStep {
+  const source = reader.u8();
+  const number = source === SOURCES.anyReplay ? NO_SUBSCRIPTION : reader.u32();
+  const named = number === NO_SUBSCRIPTION ? step : { ...step, subscription: number };
+  if (source === SOURCES.group) return { ...named, group: bytes.toString('utf8', bytes.length - reader.left) };
+  return { ...named, kind: step.kind === 'sent' ? 'replayed' : 'replaysChanged' };
+}
+
+function decodeTransfers(reader: ByteReader): GroupTransfers {
+  const group = reader.string();
+  const positions: StoredAt[] = [];
+  while (reader.left > 0) positions.push({ shard: reader.u16(), offset: reader.u64() });
+  return { kind: 'transfers', group, positions };
+}
+
 function decodeState(reader: ByteReader): SessionState {
   const epoch = reader.u64();
   const clientId = reader.string();
@@ -189,16 +252,18 @@ function decodeState(reader: ByteReader): SessionState {
   }
   if (reader.left === 0) return { kind: 'state', epoch, clientId, kept };
   const publishedAtMs = new Map<number, number>();
-  const contents = new Map<number, number>();
+  const numbers = new Map<number, number>();
   while (reader.left > 0) {
     const packetId = reader.u16();
-    if (packetId === 0) contents.set(reader.u32(), reader.u32());
+    if (packetId === 0) numbers.set(reader.u32(), reader.u32());
     else publishedAtMs.set(packetId, reader.u64());
   }
-  const whole = kept.map((one) => {
+  const whole = kept.map((one, index) => {
+    const subscription = numbers.get(FIRST_INDEX + index);
+    if (subscription !== undefined) return { ...one, subscription };
     if (one.kind !== 'inbound') return one;
     const at = { ...one.at, publishedAtMs: publishedAtMs.get(one.packetId) };
-    return { ...one, at, content: contents.get(one.packetId) };
+    return { ...one, at, content: numbers.get(one.packetId) };
   });
   return { kind: 'state', epoch, clientId, kept: whole };
 }

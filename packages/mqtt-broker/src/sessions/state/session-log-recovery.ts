@@ -15,11 +15,13 @@ import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { RestoredDelivery } from '../delivery/durable-inflight.js';
 import { fromLoggedPosition, NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
+import type { ReplayedMessage } from '../delivery/replayed-offsets.js';
 import { truncateSaved } from '../delivery/saved-inflight.js';
 import { contentOf } from './incoming-packets.js';
 import { isBeyond } from './load-sessions.js';
 import {
   decodeSessionLogEntry,
+  type GroupTransfers,
   type SavedSession,
   type SessionLogEntry,
   type SessionState,
@@ -32,7 +34,7 @@ export interface RecoveredSession {
   /** QoS 2 messages that the client has received. */
   readonly done: StoredAt[];
   /** QoS 2 messages that a replay has sent (sessions/delivery/replayed-offsets.ts). */
-  replayed: StoredAt[];
+  replayed: ReplayedMessage[];
   /** Inbound messages that are waiting for PUBREL, by packet id. */
   readonly inbound: Map<number, StoredAt>;
   /** Checksums of the `inbound` messages by packet id (incoming-packets.ts). Older releases wrote none. */
@@ -58,6 +60,8 @@ export interface RecoveryDeps {
 
 export interface RecoveredLog {
   readonly sessions: ReadonlyMap<string, RecoveredSession>;
+  /** Those of all sessions, even of ended ones. */
+  readonly transfers: readonly GroupTransfers[];
   readonly snapshotAt: number;
   /** The sum of the message shards' log end offsets at the snapshot. */
   readonly messageEnds: number;
@@ -85,11 +89,21 @@ export async function recoverSessionLog(id: ShardId, deps: RecoveryDeps): Promis
   return recovery.finish();
 }
 
+/** Reads only the transfers of share groups, which need no scan of the messages. Errors: StorageError. */
+export async function readTransfers(id: ShardId, deps: RecoveryDeps): Promise<readonly GroupTransfers[]> {
+  const recovery = new Recovery(deps);
+  await recovery.readLog(id);
+  recovery.dropLost();
+  return recovery.finish().transfers;
+}
+
 class Recovery {
   readonly #deps: RecoveryDeps;
   #sessions = new Map<string, RecoveredSession>();
   /** Positions of released messages, which the message scan must not restore as inbound. */
   #released = new OffsetSets();
+  /** By group. */
+  #transfers = new Map<string, StoredAt[]>();
   #ends: readonly number[] = [];
   #delayedEnd = 0;
   #snapshotAt = 0;
@@ -150,6 +164,9 @@ class Recovery {
     const messageEnds = this.#ends.reduce((total, end) => total + end, 0);
     return {
       sessions: this.#sessions,
+      transfers: [...this.#transfers].flatMap(([group, positions]) =>
+        positions.length > 0 ? ({ kind: 'transfers', group, positions } as const) : [],
+      ),
       snapshotAt: this.#snapshotAt,
       messageEnds,
       scannedBytes: this.#scannedBytes,
@@ -178,8 +195,13 @@ class Recovery {
       let kept = 0;
       for (const at of done) if (!this.#isLost(at)) done[kept++] = at;
       done.length = kept;
-      session.replayed = session.replayed.filter((at) => !this.#isLost(at));
+      session.replayed = session.replayed.filter(({ at }) => !this.#isLost(at));
     }
+    for (const [group, positions] of this.#transfers)
+      this.#transfers.set(
+        group,
+        positions.filter((at) => !this.#isLost(at)),
+      );
     for (const at of [...this.#released.values()]) if (this.#isLost(at)) this.#released.delete(at);
   }
 
@@ -211,9 +233,13 @@ class Recovery {
   }
 
   #apply(entry: SessionLogEntry): void {
-    if (entry.kind === 'snapshot') {
+    if (entry.kind === 'sent' && entry.group !== undefined)
+      this.#addTransfer(entry.group, fromLoggedPosition(entry.at).at ?? entry.at);
+    if (entry.kind === 'transfers') for (const at of entry.positions) this.#addTransfer(entry.group, at);
+    else if (entry.kind === 'snapshot') {
       this.#sessions = new Map(); // a snapshot supersedes earlier entries
       this.#released = new OffsetSets();
+      this.#transfers = new Map();
       this.#ends = entry.ends;
       this.#delayedEnd = entry.delayedEnd;
     } else if (this.#isCurrent(entry.clientId, entry.epoch)) {
@@ -224,22 +250,33 @@ class Recovery {
     }
   }
 
-  #applyStep({ outbound, done, replayed, inbound }: RecoveredSession, { kind, packetId, at }: SessionStep): void {
+  #addTransfer(group: string, at: StoredAt): void {
+    const positions = this.#transfers.get(group) ?? [];
+    this.#transfers.set(group, positions);
+    positions.push(at);
+  }
+
+  #applyStep(session: RecoveredSession, { kind, packetId, at, subscription }: SessionStep): void {
+    const { outbound, done, replayed, inbound } = session;
     switch (kind) {
       case 'replaysChanged':
-        replayed.length = 0;
+        session.replayed = replayed.filter(
+          (one) => subscription !== undefined && one.subscription !== undefined && one.subscription !== subscription,
+        );
         break;
       case 'sent':
       case 'replayed':
-        if (kind === 'replayed') replayed.push(fromLoggedPosition(at).at ?? at);
+        if (kind === 'replayed') replayed.push({ at: fromLoggedPosition(at).at ?? at, subscription });
         outbound.delete(packetId); // move to the end: an older message may have had this id
-        outbound.set(packetId, { packetId, at, stage: 'sent' });
+        outbound.set(packetId, { packetId, at, stage: 'sent', subscription });
         break;
-      case 'received':
+      case 'received': {
+        const sent = outbound.get(packetId);
         outbound.delete(packetId); // move to the end: PUBRELs are resent in PUBREC order
-        outbound.set(packetId, { packetId, at, stage: 'released' });
+        outbound.set(packetId, { packetId, at, stage: 'released', subscription: sent?.subscription });
         if (fromLoggedPosition(at).kind === 'subscription') done.push(at);
         break;
+      }
       case 'completed':
         if (sameAt(outbound.get(packetId)?.at, at)) outbound.delete(packetId);
         if (fromLoggedPosition(at).kind === 'subscription') done.push(at);
@@ -311,15 +348,16 @@ function emptyState(): RecoveredSession {
 }
 
 function applyState(session: RecoveredSession, { kept }: Pick<SessionState, 'kept'>): void {
-  for (const { kind, packetId, at, content } of kept) {
+  for (const { kind, packetId, at, content, subscription } of kept) {
     if (kind === 'inbound') {
       session.inbound.set(packetId, at);
       if (content === undefined) session.contents.delete(packetId);
       else session.contents.set(packetId, content);
     } else if (kind === 'done') {
       const decoded = fromLoggedPosition(at);
-      (decoded.kind === 'restoredAssignment' ? session.replayed : session.done).push(decoded.at ?? at);
-    } else session.outbound.set(packetId, { packetId, at, stage: kind });
+      if (decoded.kind === 'restoredAssignment') session.replayed.push({ at: decoded.at, subscription });
+      else session.done.push(decoded.at ?? at);
+    } else session.outbound.set(packetId, { packetId, at, stage: kind, subscription });
   }
 }
 

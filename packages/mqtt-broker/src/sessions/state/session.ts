@@ -27,6 +27,7 @@ import type { ReplayedOffsets } from '../delivery/replayed-offsets.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
+import { groupKey } from '../delivery/subscriber-queue.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { type ImportedQueue, rangeAt } from './imported-queue.js';
@@ -652,14 +653,21 @@ export class Session implements Consumer {
     return found;
   }
 
-  /** Returns the options of the session's matching shared subscription, if any. */
-  groupGrantFor({ topicName }: OutgoingMessage): SubscriptionGrant | undefined {
-    return this.#grantOf('shared', topicName);
+  /** Returns the options of the session's matching shared subscription, if any. Default `number`: the lowest. */
+  groupGrantFor({ topicName }: OutgoingMessage, number?: number): SubscriptionGrant | undefined {
+    return this.#grantOf('shared', topicName, number);
   }
 
-  /** Returns the options of the session's matching replay, if any. */
-  replayGrantFor({ topicName }: OutgoingMessage): SubscriptionGrant | undefined {
-    return this.#grantOf('replay', topicName);
+  /** Returns the options of the session's matching replay, if any. Default `number`: the lowest. */
+  replayGrantFor({ topicName }: OutgoingMessage, number?: number): SubscriptionGrant | undefined {
+    return this.#grantOf('replay', topicName, number);
+  }
+
+  /** Returns the number of the subscription through which a share group has assigned a message. */
+  numberInGroup({ message, source }: GroupAssignment): number | undefined {
+    for (const { record, target } of this.matching(message.topicName))
+      if (target.kind === 'shared' && groupKey(target) === source?.group) return record.number;
+    return undefined;
   }
 
   /** Returns the number of the session's replays that match the message. */
@@ -669,10 +677,12 @@ export class Session implements Consumer {
     return count;
   }
 
-  #grantOf(kind: 'shared' | 'replay', topicName: string): SubscriptionGrant | undefined {
+  #grantOf(kind: 'shared' | 'replay', topicName: string, number: number | undefined): SubscriptionGrant | undefined {
     let first: SubscriptionRecord | undefined;
-    for (const { record, target } of this.matching(topicName))
-      if (target.kind === kind && record.number < (first?.number ?? Number.POSITIVE_INFINITY)) first = record;
+    for (const { record, target } of this.matching(topicName)) {
+      if (target.kind !== kind || record.number !== (number ?? record.number)) continue;
+      if (record.number < (first?.number ?? Number.POSITIVE_INFINITY)) first = record;
+    }
     if (first === undefined) return undefined;
     const { qos, retainAsPublished, identifier } = first;
     return { qos, retainAsPublished, subscriptionIdentifiers: identifier === undefined ? undefined : [identifier] };

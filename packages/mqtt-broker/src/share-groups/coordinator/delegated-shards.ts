@@ -5,6 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import { FrameType } from '../../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../../cluster/peer-connection.js';
+import { takesOver } from '../../sessions/delivery/share-group-member.js';
 import type { SessionIndex } from '../../sessions/state/subscription-index-types.js';
 import { type DelegationFrame, encodeDelegation, type ReturnedJob } from '../dispatch/delegation-frames.js';
 import type { ShareBacklog } from '../dispatch/share-backlog.js';
@@ -145,7 +146,9 @@ export class DelegatedShards {
 
   #release(held: Delegation, onSent?: () => void): void {
     const { id, backlog, shard } = held;
-    this.#report(held, 'release', onSent);
+    // A member may still take over an open message until this broker has left the list, so the coordinator waits for that.
+    const isInDoubt = this.#isClosed && backlog.hasAssignedIn(shard) && backlog.group.members.some(takesOver);
+    this.#report(held, isInDoubt && held.coordinator.isHeard ? 'progress' : 'release', onSent);
     this.#held.delete(id);
     this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
     if (backlog.endDelegation(shard).wasLast) this.#deps.shareDispatcher.forget(backlog.name);

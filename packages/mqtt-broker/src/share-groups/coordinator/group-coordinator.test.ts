@@ -15,6 +15,7 @@ it('A member stays in the group if it reconnects before its previous local sessi
     shareDispatcher: { isCoordinator: false },
     index: { groupOf: () => ({}) },
     delegation: { onBrokersChanged: () => {} },
+    transfers: { onBrokersChanged: () => {} },
     forwarded: { onBrokersChanged: () => {}, reportRunning: () => {} },
     cluster,
   } as never);

@@ -42,6 +42,7 @@ import { isRefusedMessage } from '../../access/reserved-topics.js';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
 import type {
+  AssignmentSource,
   ConnectionLoss,
   Exclusion,
   Monitoring,
@@ -50,8 +51,8 @@ import type {
 import type { DeliveryStats } from '../../sessions/delivery/delivery-stats.js';
 import { lowerQoS } from '../../sessions/delivery/effective-qos.js';
 import { checkArrival, checkExpiry } from '../../sessions/delivery/message-expiry.js';
-import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
-import { shareName } from '../../sessions/delivery/subscriber-queue.js';
+import { type GroupMember, takesOver } from '../../sessions/delivery/share-group-member.js';
+import { groupKey, shareName } from '../../sessions/delivery/subscriber-queue.js';
 import { NEW_QUEUE_DEFAULTS, type ShareGroupPolicy } from '../../sessions/routing/share-group-policy.js';
 import type { ShareMessage } from '../../sessions/routing/share-strategy.js';
 import type { SharedGroup, SharedSubscription } from '../../sessions/routing/shared-group.js';
@@ -96,6 +97,8 @@ export interface GroupQueueDeps extends JobHistoryDeps {
   readonly crashGuard: CrashGuard;
   readonly jobMemory: JobMemory;
   readonly inboxes: Pick<MemberInboxes, 'canTake' | 'offer'>;
+  /** Returns whether all brokers have the feature `namedHandshakes`. */
+  readonly namesHandshakes: () => boolean;
   /** Retries until the dead letter is stored. If it rejects, the message is delivered again. */
   readonly deadLetter: (letter: GivenUpMessage, progress?: PendingLetter['progress']) => Promise<void>;
   /** Makes one attempt to store a dead letter. */
@@ -192,6 +195,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   readonly #node: NodeQueueState;
   readonly #eligibility: MemberEligibility;
   readonly #warnings: QueueWarnings;
+  /** Created on first use. */
+  #asSource: AssignmentSource | undefined;
 
   // What configure() sets.
 
@@ -592,12 +597,20 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       isBurst,
       monitoring: this.#monitoringOf(item, sentQoS),
       queue: at !== undefined || !this.unlogged.has(message) ? this.#monitoring?.group : undefined,
+      source: takesOver({ session, qos }) ? this.#sourceIfNamed() : undefined,
     });
     if (outcome !== 'taken') this.#move(item, 'available');
     else if (sentQoS === 0) this.#settle(item);
     if (outcome === 'taken' || outcome === 'refused') return outcome;
     this.#eligibility.exclude(message, session.clientId, outcome);
     return 'excluded';
+  }
+
+  /** The member's QoS 1 messages get it too, so that a revocation cannot let them pass its QoS 2 messages. */
+  #sourceIfNamed(): AssignmentSource | undefined {
+    if (!this.#deps.namesHandshakes()) return undefined;
+    this.#asSource ??= { group: groupKey(this.#source.name), isRevoked: () => this.#isClosed };
+    return this.#asSource;
   }
 
   #monitoringOf(item: GroupMessage, qos: QoS): Monitoring | undefined {

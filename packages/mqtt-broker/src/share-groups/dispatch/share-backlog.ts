@@ -16,7 +16,8 @@
 //
 // Invariants:
 //   - Each matching stored message is unread, assigned or settled. The committed cursor is the lowest offset that is
-//     unread or assigned, so a crash causes redelivery rather than loss.
+//     unread or assigned, so a crash causes redelivery rather than loss. Only the messages that a persistent session has
+//     taken over are never redelivered (sessions/state/transferred-offsets.ts).
 //   - A message that a member returns stays assigned, and is dispatched before new messages.
 //   - A shard that is not local (shard-state.ts) is *suspended*: this broker does not read it, and its cursor follows
 //     its recorded progress.
@@ -27,10 +28,16 @@ import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
 import { type GroupMember, QUEUE_MEMBER } from '../../sessions/delivery/share-group-member.js';
-import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../../sessions/delivery/subscriber-queue.js';
+import {
+  groupKey,
+  SubscriberQueue,
+  type SubscriberQueueDeps,
+  shareName,
+} from '../../sessions/delivery/subscriber-queue.js';
 import type { FilterGroups } from '../../sessions/routing/filter-groups.js';
 import type { SharedGroup } from '../../sessions/routing/shared-group.js';
 import type { CursorCommitter } from '../../sessions/state/cursor-committer.js';
+import type { TransferredOffsets } from '../../sessions/state/transferred-offsets.js';
 import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
 import type { CursorOwner } from '../../storage/log/cursor-owner-interface.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
@@ -64,6 +71,7 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly log: Omit<LogPositionsDeps, 'places'>;
   readonly reader: CachedPageReader;
   readonly offlineIndex: OfflineIndex;
+  readonly transferred: Pick<TransferredOffsets, 'has' | 'positionsOf'>;
   readonly groupsWith: (filter: string) => FilterGroups<GroupMember> | undefined;
   /** Whether another broker may have to take over a group. If so, every group reads QoS 1 and 2 messages from the log. */
   readonly storesAll: boolean;
@@ -106,6 +114,7 @@ export class ShareBacklog implements CursorOwner {
   committedAt: CursorOwner['committedAt'];
   readonly name: { readonly group: string; readonly filter: string };
   readonly shareName: string;
+  readonly #key: string;
   /** The group's entry in the subscription index. It is replaced if the group was temporarily empty. */
   group: SharedGroup<GroupMember>;
   readonly queue: GroupQueue;
@@ -143,6 +152,7 @@ export class ShareBacklog implements CursorOwner {
     this.consumer = consumerOfGroup(deps.options.tenant, group);
     this.name = { group: group.group, filter: group.filter };
     this.shareName = shareName(group);
+    this.#key = groupKey(group);
     this.group = group;
     this.memoryQueue = new SubscriberQueue(deps);
     this.#deps = deps;
@@ -340,7 +350,20 @@ export class ShareBacklog implements CursorOwner {
 
   /** Returns whether a record in an unread range is a message that the group has yet to deliver. */
   isQueued(message: OutgoingMessage, at: StoredAt): boolean {
-    return !this.#settledAhead.has(at) && this.#matches(message, at);
+    return !this.#settledAhead.has(at) && !this.isTransferred(at) && this.#matches(message, at);
+  }
+
+  /** Returns whether a persistent session has taken over the message, which a repeated dispatch must then skip. */
+  isTransferred(at: StoredAt): boolean {
+    return this.#deps.transferred.has(this.#key, at);
+  }
+
+  /** Returns whether the group has yet to skip such a message in the shard. A delegate would not know of it. */
+  hasTransferredIn(shard: number): boolean {
+    const positions = [...this.#deps.transferred.positionsOf(this.#key)].filter((at) => at.shard === shard);
+    if (positions.length === 0) return false;
+    const isOpen = isOpenIn(this.unassignedProgressOf(shard));
+    return positions.some(({ offset }) => isOpen(offset));
   }
 
   #matches(message: OutgoingMessage, at: StoredAt): boolean {
@@ -668,5 +691,7 @@ export function consumerOfGroup(
   tenant: string,
   { group, filter }: { readonly group: string; readonly filter: string },
 ): string {
-  return `mqtt/${tenant}/shares/${group}/${filter}`;
+  return consumerOfGroupKey(tenant, groupKey({ group, filter }));
 }
+
+export const consumerOfGroupKey = (tenant: string, key: string): string => `mqtt/${tenant}/shares/${key}`;

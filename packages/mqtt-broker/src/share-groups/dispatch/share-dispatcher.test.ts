@@ -48,6 +48,7 @@ function waitingGroups(workers: readonly Worker[]) {
     strategyFor: () => createShareStrategy('round_robin', createPrng(1)),
   });
   const shareDispatcher = new ShareDispatcher({
+    transferred: { has: () => false },
     options: { tenant: 't', queuedMessagesMax: 10, queuedBytesMax: 1000 },
     groupsOf: (member: GroupMember) => index.groupsOf(member),
     queueBudget: new QueueMemoryBudget(10_000_000, backpressureKinds(clock)),

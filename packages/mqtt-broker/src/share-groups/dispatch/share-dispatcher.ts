@@ -8,7 +8,7 @@ import { type DeadLetterWriter, type GroupAssignment, NO_OWNER } from '../../ses
 import { checkExpiry } from '../../sessions/delivery/message-expiry.js';
 import { PacedWakeups } from '../../sessions/delivery/paced-wakeups.js';
 import type { GroupMember } from '../../sessions/delivery/share-group-member.js';
-import { shareName } from '../../sessions/delivery/subscriber-queue.js';
+import { groupKey, shareName } from '../../sessions/delivery/subscriber-queue.js';
 import type { FilterGroups } from '../../sessions/routing/filter-groups.js';
 import type { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
 import type { ShareStrategy } from '../../sessions/routing/share-strategy.js';
@@ -93,7 +93,7 @@ export class ShareDispatcher {
     if (this.#working.delete(backlog.group)) this.#working.set(group, backlog);
     this.#byGroup.delete(backlog.group);
     backlog.group = group;
-    this.#backlogs.set(backlogKey(group), backlog);
+    this.#backlogs.set(groupKey(group), backlog);
     this.#byGroup.set(group, backlog);
     this.#configure(backlog);
     return backlog;
@@ -121,14 +121,14 @@ export class ShareDispatcher {
   }
 
   find(name: { readonly group: string; readonly filter: string }): ShareBacklog | undefined {
-    return this.#backlogs.get(backlogKey(name));
+    return this.#backlogs.get(groupKey(name));
   }
 
   /** Removes the backlog when the last member has left. */
   forget(name: { readonly group: string; readonly filter: string }): ShareBacklog | undefined {
     const backlog = this.find(name);
     if (backlog === undefined) return undefined;
-    this.#backlogs.delete(backlogKey(name));
+    this.#backlogs.delete(groupKey(name));
     this.#working.delete(backlog.group);
     backlog.end();
     this.#byGroup.delete(backlog.group);
@@ -251,7 +251,7 @@ export class ShareDispatcher {
     backlog: ShareBacklog,
     { message, at }: { readonly message: OutgoingMessage; readonly at: StoredAt },
   ): boolean {
-    if (backlog.skips(at)) return false;
+    if (backlog.skips(at) || backlog.isTransferred(at)) return false;
     const isHere = backlog.tryGoOnline();
     if (isHere && backlog.isLive(at.shard)) return true;
     if (message.qos === 0) return false;
@@ -358,6 +358,7 @@ export class ShareDispatcher {
       next: () => this.#next(backlog),
       endOfRange: (range) => (this.find(backlog.name) === backlog ? backlog.endOfRange(range) : undefined),
       offer: (message, at, nowMs) => {
+        if (backlog.isTransferred(at)) backlog.onCursorMoved(at.shard); // no acknowledgement follows
         if (!backlog.isQueued(message, at)) return 'taken';
         if (this.#node.isPaused) return 'refused'; // the final cursor may not include an expiry
         if (backlog.queue.assignIfAdopted(message, at)) return 'taken';
@@ -392,8 +393,4 @@ export class ShareDispatcher {
   #checkExpiry({ message }: WaitingMessage, { shareName: group }: ShareBacklog): boolean {
     return checkExpiry(message, expiryNow(this.#deps.clock, message), this.#deps.stats, group);
   }
-}
-
-function backlogKey({ group, filter }: { readonly group: string; readonly filter: string }): string {
-  return `${group}/${filter}`; // group names contain no slash
 }

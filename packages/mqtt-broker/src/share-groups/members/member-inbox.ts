@@ -206,7 +206,8 @@ export class MemberInbox {
     const { clock, stats } = this.#deps;
     const { message, owner, at } = assignment;
     const consumer = this.#consumer;
-    if (!check(message, expiryNow(clock, message), stats)) owner.settled(at, { cause: 'expired' });
+    if (assignment.source?.isRevoked()) owner.returned(assignment);
+    else if (!check(message, expiryNow(clock, message), stats)) owner.settled(at, { cause: 'expired' });
     else if (!consumer.isMemberFor(message))
       owner.returned(assignment); // the client has left the group
     else if (!consumer.mayRead(message.topicName)) {

@@ -30,6 +30,7 @@ import { remainingMs, type SessionExpiryDeps } from '../../../sessions/state/ses
 import { type SessionHolder, STANDALONE_EPOCH } from '../../../sessions/state/session-record.js';
 import { isFenced } from '../../../sessions/state/session-record-writer.js';
 import type { OwnedSession, SessionStore, StoredSession } from '../../../sessions/state/session-store.js';
+import type { TransferRecovery } from '../../../share-groups/coordinator/transfer-recovery.js';
 import type { IndexCheckpoints } from '../index-checkpoints.js';
 import type { SessionLogManager } from '../session-log-manager.js';
 import type { SessionRegistry } from '../session-registry.js';
@@ -53,6 +54,7 @@ export interface OrphanSessionAdoptionDeps extends SessionExpiryDeps {
   readonly cursors: OrphanSessionReaderDeps['cursors'];
   readonly consumerOf: OrphanSessionReaderDeps['consumerOf'];
   readonly sessionLogs: Pick<SessionLogManager, 'recover' | 'remove' | 'endsNow'>;
+  readonly transfers: Pick<TransferRecovery, 'inherit'>;
   readonly lowWatermarks: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;
@@ -333,6 +335,7 @@ export class OrphanSessionAdoption {
     onAdopted(); // for sessions adopted on CONNECT
     this.#clients.delete(epoch); // first, so that no lookup reads the state deleted below
     if (epoch !== STANDALONE_EPOCH) {
+      await this.#deps.transfers.inherit(epoch);
       await sessionLogs.remove(epoch); // the single-broker log is never deleted
       await lowWatermarks.forget(epoch);
       await cluster.forget(epoch);
