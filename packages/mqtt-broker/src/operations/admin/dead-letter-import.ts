@@ -55,11 +55,17 @@ async function importPage(name: GroupName, range: UnreadRange, deps: DeadLetterI
   const resendTo = await resender.requestedUpTo(name, shard);
   const letters = records.flatMap(({ offset, message: letter }) =>
     letter && isGroupDeadLetter(letter.topicName) && !isCopy(letter) && subscriptionOf(letter) === shareName(name)
-      ? { id: jobIdOf(letter) ?? jobIds.of(letter, { shard, offset }), letter, isRequested: offset < resendTo }
+      ? {
+          id: jobIdOf(letter) ?? jobIds.of(letter, { shard, offset }),
+          letter,
+          isRequested: offset < resendTo,
+          write: `${shard}:${offset}`,
+        }
       : [],
   );
   await target.add(name.group, letters);
   await resender.markImported(name, { shard, offset: next });
+  target.endWrites(name.group, letters);
   await target.catchUp();
   return next;
 }

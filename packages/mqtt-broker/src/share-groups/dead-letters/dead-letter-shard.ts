@@ -6,6 +6,9 @@
 //
 // The first dead letter creates the shard. Any broker may append, and the order of the log decides between concurrent
 // changes. The index therefore changes only by reading the log, also for this broker's own appends.
+//
+// A write is repeated if its outcome is unknown. An operator may have dismissed its dead letter by then, so a repetition
+// first reads the log, and appends nothing if that has the earlier attempt.
 
 import { at } from '@robustmq/stdx/at';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -57,6 +60,23 @@ export interface QueueLetters {
   bytes: number;
 }
 
+interface NewLetter {
+  readonly id: string;
+  readonly letter: Message;
+  readonly isRequested?: boolean;
+  /** Identical for the attempts of one write, and different for a later failure of the job. */
+  readonly write: object | string;
+}
+
+/** A write that may be repeated. */
+interface OpenWrite extends Pick<NewLetter, 'write'> {
+  /** Its attempts are at or above this offset. */
+  readonly from: number;
+  isStored: boolean;
+}
+
+/** Beyond this, the oldest is forgotten. Its group has probably ended before it could be repeated. */
+const OPEN_WRITES_MAX = 65_536;
 /** Each queue may have this many however full the index is, so that other queues cannot shut it out. */
 const RESERVED_LETTERS = 1000;
 /** The estimated memory of an entry, without its topic and publisher. */
@@ -67,6 +87,8 @@ const INDEX_AGE_MS_MAX = 3_600_000;
 const TOMBSTONE = Buffer.alloc(0);
 const REQUESTED = Buffer.of(1);
 
+const letterKey = (queue: string, id: string): string => `letter/${queue}/${id}`;
+
 const memoryOf = (entry: LetterEntry | undefined): number =>
   entry ? ENTRY_BYTES + entry.topicName.length + entry.publisherId.length : 0;
 
@@ -75,6 +97,8 @@ export class DeadLetterShard {
   readonly #deps: DeadLetterShardDeps;
   readonly #id: ShardId;
   readonly #queues = new Map<string, QueueLetters>();
+  /** By the key of the dead letter. */
+  readonly #openWrites = new Map<string, OpenWrite>();
   readonly #reads = new SerialQueue();
   #nextRead: Promise<void> | undefined;
   #created: Promise<unknown> | undefined;
@@ -119,24 +143,39 @@ export class DeadLetterShard {
     return this.#nextRead;
   }
 
-  /** Replaces any earlier dead letters of these jobs, and their retry requests. */
-  async add(
-    queue: string,
-    letters: readonly { id: string; letter: Message; isRequested?: boolean }[],
-    priority?: 'reclaim',
-  ): Promise<void> {
+  /** Replaces any earlier dead letters of these jobs, and their retry requests. It may be repeated until endWrites(). */
+  async add(queue: string, letters: readonly NewLetter[], priority?: 'reclaim'): Promise<void> {
     this.#created ??= this.#deps.storage.createShard(this.#id, { cleanup: 'compact' }).catch((error: unknown) => {
       this.#created = undefined;
       throw error;
     });
     await this.#created;
+    if (letters.some(({ id, write }) => this.#openWrites.get(letterKey(queue, id))?.write === write))
+      await this.catchUp();
+    const missing = letters.filter((letter) => !this.#openWrite(queue, letter).isStored);
     await this.#append(
-      letters.flatMap(({ id, letter, isRequested }) => [
-        { key: `letter/${queue}/${id}`, payload: encodeStoredMessage(letter) },
+      missing.flatMap(({ id, letter, isRequested }) => [
+        { key: letterKey(queue, id), payload: encodeStoredMessage(letter) },
         ...(isRequested ? [{ key: `retry/${queue}/${id}`, payload: REQUESTED }] : []),
       ]),
       priority,
     );
+  }
+
+  #openWrite(queue: string, { id, write }: NewLetter): OpenWrite {
+    const key = letterKey(queue, id);
+    const known = this.#openWrites.get(key);
+    if (known?.write === write) return known;
+    const open = { write, from: Math.max(this.#indexedTo, this.#appendedTo), isStored: false };
+    this.#openWrites.set(key, open);
+    const [oldest = key] = this.#openWrites.size > OPEN_WRITES_MAX ? this.#openWrites.keys() : [];
+    if (oldest !== key) this.#openWrites.delete(oldest);
+    return open;
+  }
+
+  /** Call when add() will not be repeated for these dead letters. */
+  endWrites(queue: string, letters: readonly Pick<NewLetter, 'id'>[]): void {
+    for (const { id } of letters) this.#openWrites.delete(letterKey(queue, id));
   }
 
   requestRetry(queue: string, entries: readonly LetterEntry[]): Promise<void> {
@@ -145,7 +184,7 @@ export class DeadLetterShard {
   }
 
   remove(queue: string, entries: readonly LetterEntry[]): Promise<void> {
-    const keys = entries.flatMap(({ id }) => [`retry/${queue}/${id}`, `letter/${queue}/${id}`]);
+    const keys = entries.flatMap(({ id }) => [`retry/${queue}/${id}`, letterKey(queue, id)]);
     const tombstones = keys.map((key) => ({ key, payload: TOMBSTONE }));
     return this.#append(tombstones, 'reclaim');
   }
@@ -202,6 +241,8 @@ export class DeadLetterShard {
     const known = letters.all.get(id);
     if (kind === 'retry' && known !== undefined && payload.length > 0) letters.requested.set(id, known);
     if (kind !== 'letter') return;
+    const open = this.#openWrites.get(key);
+    if (open !== undefined && offset >= open.from) open.isStored = true;
     const entry = payload.length > 0 ? this.#entryOf(id, offset, payload) : undefined;
     letters.all.delete(id);
     letters.requested.delete(id);

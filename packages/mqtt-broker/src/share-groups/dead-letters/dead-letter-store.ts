@@ -108,7 +108,7 @@ export class DeadLetterStore {
     const { jobId, name } = failed;
     let letter = toDeadLetter(failed);
     try {
-      progress.isAdded ||= await this.#addToQueue(failed, letter);
+      progress.isAdded ||= await this.#addToQueue(failed, letter, progress);
       // A queue without a delivery limit may have no stream.
       if (!progress.isAdded || this.#hasLimit(failed)) this.#checkStream();
       const isJob = jobId !== undefined && (progress.isAdded || sharePolicies.isQueue(name));
@@ -138,7 +138,11 @@ export class DeadLetterStore {
   }
 
   /** Resolves with false if only the stream can keep the dead letter. */
-  async #addToQueue({ name, jobId: id, isRetried }: FailedMessage, letter: DeadLetterMessage): Promise<boolean> {
+  async #addToQueue(
+    { name, jobId: id, isRetried }: FailedMessage,
+    letter: DeadLetterMessage,
+    write: object,
+  ): Promise<boolean> {
     const { shard, sharePolicies, mayAdd, clock } = this.#deps;
     const isWhole = subscriptionOf(letter) !== '';
     const fitsIndex = isRetried || shard.hasCapacity(name.group);
@@ -146,16 +150,18 @@ export class DeadLetterStore {
     const stored = { ...letter, publisherId: '', publishedAtMs: Math.floor(clock.wallTime()), expiresAtMs: undefined };
     // A retried dead letter can be neither retried nor dismissed until it is replaced, so it may use the reserve.
     const bytes = isRetried ? encodeStoredMessage(stored).length : Number.POSITIVE_INFINITY;
+    const letters = [{ id, letter: stored, write }];
     if (this.#reserveBytes + bytes > RESERVE_BYTES_MAX) {
-      await shard.add(name.group, [{ id, letter: stored }]);
+      await shard.add(name.group, letters);
       this.#reserveBytes = 0;
-      return true;
+    } else {
+      this.#reserveBytes += bytes;
+      await shard.add(name.group, letters, 'reclaim').catch((error: unknown) => {
+        this.#reserveBytes = Math.max(0, this.#reserveBytes - bytes);
+        throw error;
+      });
     }
-    this.#reserveBytes += bytes;
-    await shard.add(name.group, [{ id, letter: stored }], 'reclaim').catch((error: unknown) => {
-      this.#reserveBytes = Math.max(0, this.#reserveBytes - bytes);
-      throw error;
-    });
+    shard.endWrites(name.group, letters);
     return true;
   }
 }
