@@ -200,12 +200,15 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     violations: [HISTORY.lostByGroup],
     from: 34,
     file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
-    changes: [
-      [
-        '(await this.#queueRequest(name, () => cursors.find(consumer))) ?? since',
-        '(await cursors.find(consumer).then(() => undefined)) ?? since',
-      ],
-    ],
+    changes: [['const offsets = stored ?? since;', 'const offsets = since;']],
+  },
+  {
+    name: 'group-forgets-transfers',
+    what: 'the next coordinator of a share group repeats the QoS 2 messages that sessions have taken over',
+    violations: [HISTORY.duplicated],
+    from: 50_001,
+    file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
+    changes: [['if (stored !== undefined) await this.#gatherTransfers(name);', '']],
   },
   {
     name: 'exclusive-for-two',
