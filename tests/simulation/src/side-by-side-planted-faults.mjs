@@ -258,7 +258,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${MIGRATION}/session-sender.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
-      ['if (await pendingWrites.admitsMove(clientId, askedAtMs))', 'if (askedAtMs >= 0)'],
+      ['if (!(await pendingWrites.admitsMove(clientId, askedAtMs)))', 'if (askedAtMs < 0)'],
     ],
   },
   {
