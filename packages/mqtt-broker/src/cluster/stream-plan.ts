@@ -12,8 +12,8 @@
 //   - A stream is `active` only after all brokers append to it. The stage `switch` ensures that.
 //   - A change can be cancelled during `prepare`. After that it runs to completion.
 //   - A stream that ends, or changes its filter, is appended to `former`, so that replays can finish it.
-//   - A change that moves topics ends a period, so that sessions read the older shards first. Brokers hold their
-//     publications during `switch`, so the log ends at its completion separate the old routing from the new.
+//   - A change that moves topics ends a period, so that sessions read the older shards first. Brokers hold the
+//     messages of those topics during `switch`, so the log ends at its completion separate the old routing from the new.
 
 import { createHash } from 'node:crypto';
 import { list, object, text, wholeNumber } from '../sessions/state/json-field-validators.js';

@@ -214,7 +214,7 @@ describe('a raise in a cluster', () => {
     client.publish('t/1', 'held');
     await cluster.stop(last());
     release();
-    expect(client.log).toEqual([expect.stringMatching(/^puback 1 0x8/)]);
+    expect([client.log, client.state]).toEqual([[], 'closed']); // so the client resends it
     expect(await receiveQueued()).toEqual(['z']);
   });
 });

@@ -32,6 +32,9 @@ export interface FormerStream {
   readonly end: number;
 }
 
+const shardIn = (streams: readonly Stream[], topicName: string): number | undefined =>
+  streams.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
+
 export class StreamShards {
   /** Oldest first. */
   former: readonly (FormerStream & Pick<Stream, 'shard'>)[] = [];
@@ -48,7 +51,12 @@ export class StreamShards {
 
   /** Returns the shard of the topic's stream, or undefined if no stream matches. */
   shardOf(topicName: string): number | undefined {
-    return this.written.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
+    return shardIn(this.written, topicName);
+  }
+
+  /** Returns whether the change in progress gives the topic another shard. */
+  isMoving(topicName: string): boolean {
+    return shardIn(this.active, topicName) !== shardIn(this.next, topicName);
   }
 
   /** Returns the stream that contains every topic that the filter can match. */
