@@ -71,8 +71,8 @@ describe('PasswordAuthenticator', () => {
     const stay = () => users.authenticate(credentials('ann', 'secret'));
     const leave = (password: string) =>
       users.authenticate({ ...credentials('ann', password), isAbandoned: () => true });
-    const [, , left] = await Promise.all([stay(), stay(), leave('secret')]);
-    expect(left).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    expect(await leave('secret')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    await stay();
     const checks = jest.spyOn(queue, 'run');
     await stay();
     expect(checks).toHaveBeenCalledTimes(0);
@@ -85,7 +85,9 @@ describe('PasswordAuthenticator', () => {
     const users = new PasswordAuthenticator([
       configuredUsers({ ann: 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA' }),
     ]);
-    const results = await Promise.all(Array.from({ length: 300 }, () => users.authenticate(credentials('ann', 'x'))));
+    const results = await Promise.all(
+      Array.from({ length: 300 }, (_, n) => users.authenticate(credentials('ann', `x${n}`))),
+    );
     const codes = results.map((result) => (result.kind === 'refused' ? result.reasonCode : undefined));
     expect(codes.filter((code) => code === ReasonCode.badUserNameOrPassword)).toHaveLength(130);
     expect(codes.filter((code) => code === ReasonCode.serverBusy)).toHaveLength(170);
@@ -141,14 +143,15 @@ describe('PasswordAuthenticator with a cached password', () => {
   });
 
   it('still hashes a wrong password', async () => {
-    const { loginAll } = await withAnn();
-    const codes = (await loginAll(300, 'wrong')).map((result) => result.kind === 'refused' && result.reasonCode);
+    const { login } = await withAnn();
+    const results = await Promise.all(Array.from({ length: 300 }, (_, n) => login('ann', `wrong ${n}`)));
+    const codes = results.map((result) => result.kind === 'refused' && result.reasonCode);
     expect([...new Set(codes)]).toEqual([ReasonCode.badUserNameOrPassword, ReasonCode.serverBusy]);
   });
 
   it('allows one wrong guess while the hash queue is full, and then evicts the cache entry', async () => {
     const { login } = await withAnn();
-    const flood = Promise.all(Array.from({ length: 258 }, () => login('bob', 'wrong')));
+    const flood = Promise.all(Array.from({ length: 258 }, (_, n) => login('bob', `wrong ${n}`)));
     expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
     expect(await login('ann', 'wrong')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
     expect(await login('ann', 'secret')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
@@ -189,12 +192,52 @@ describe('PasswordAuthenticator with a file written by mosquitto_passwd', () => 
     const quick = 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA';
     const users = new PasswordAuthenticator([configuredUsers({ ann: hashOf('secret'), bob: quick })]);
     const login = (username: string, password: string) => users.authenticate(credentials(username, password));
-    const flood = Promise.all(Array.from({ length: 130 }, () => login('bob', 'wrong')));
+    const flood = Promise.all(Array.from({ length: 130 }, (_, n) => login('bob', `wrong ${n}`)));
     expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
     expect(await login('ann', 'wrong')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
     expect(await login('ann', 'secret')).toMatchObject({ reasonCode: ReasonCode.serverBusy }); // no second guess
     await flood;
     expect(await login('ann', 'wrong')).toMatchObject({ reasonCode: ReasonCode.badUserNameOrPassword });
     expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
+  });
+});
+
+describe('Identical logins', () => {
+  async function loginsOfAnn(onVerified?: UserSource['onVerified']) {
+    const source = { ...configuredUsers({ ann: await hashPassword('secret') }), ...(onVerified && { onVerified }) };
+    const users = new PasswordAuthenticator([source]);
+    const ended: string[] = [];
+    const login = async (name: string, more: Partial<Credentials> = {}) => {
+      const { kind } = await users.authenticate({ ...credentials('ann', 'secret'), ...more });
+      ended.push(`${name} ${kind}`);
+    };
+    return { login, ended };
+  }
+
+  it('end in their order, although the first one fills the cache', async () => {
+    const { login, ended } = await loginsOfAnn();
+    const waiting = ['1', '2', '3', '4'].map((name) => login(name));
+    await Promise.race(waiting);
+    await Promise.all([...waiting, login('5')]);
+    expect(ended).toEqual(['1', '2', '3', '4', '5'].map((name) => `${name} accepted`));
+  });
+
+  it('end in their order while the stored user is updated', async () => {
+    let second: Promise<void> | undefined;
+    const { login, ended } = await loginsOfAnn(async () => {
+      await new Promise((resolve) => setImmediate(resolve));
+      second ??= login('2');
+      await new Promise((resolve) => setImmediate(resolve));
+    });
+    await login('1');
+    await second;
+    expect(ended).toEqual(['1 accepted', '2 accepted']);
+  });
+
+  it('are checked while any of their clients waits, and admit no other password', async () => {
+    const { login, ended } = await loginsOfAnn();
+    const wrong = { password: Buffer.from('wrong') };
+    await Promise.all([login('left', { isAbandoned: () => true }), login('stays'), login('wrong', wrong)]);
+    expect(ended).toEqual(expect.arrayContaining(['stays accepted', 'wrong refused']));
   });
 });
