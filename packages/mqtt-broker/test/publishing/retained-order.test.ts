@@ -395,6 +395,28 @@ describe('After live messages have overtaken a blocked read', () => {
   });
 });
 
+it.each([1, 100])(
+  'With %i other filters, a value that was being stored at the SUBSCRIBE is sent after a live one',
+  async (count) => {
+    await using test = await start();
+    const client = await test.connect(LOGINS.clean);
+    await client.subscribe(Array.from({ length: count }, (_, n) => `other/${n}`));
+    await test.idle();
+    const release = test.holdAppends();
+    const published = test.publish('a/2', 'new', 1);
+    await test.idle();
+    await client.subscribe('a/#', { qos: 1 });
+    await test.advance(1500);
+    await test.publish('a/2', 'live', 0, false);
+    await test.advance(3000);
+    release();
+    await published;
+    await test.advance(2000);
+    const received = await test.read(client);
+    expect(received.filter((text) => text.startsWith('a/2'))).toEqual(['a/2 live', 'a/2 new retained']);
+  },
+);
+
 it.each(['reconnect', 'restart', 'kill'] as const)('After a %s, the rest follows what has waited', async (event) => {
   await using test = await start();
   const client = await test.connect(LOGINS.persistent);

@@ -148,8 +148,9 @@ export class RetainedOnSubscribe {
     }
     waiting.delete(topicFilter);
     const held = session.subscriptions.get(topicFilter);
-    if (held !== undefined && held.record.number === asked?.number)
-      this.#deps.sequencers.resolve(session, undefined, { subscriptions: [held] });
+    if (held === undefined || held.record.number !== asked?.number) return;
+    // A new object, because the topics that the first read skips may have a value that the store did not have then.
+    this.#deps.sequencers.resolve(session, undefined, { subscriptions: [{ ...held }] });
   }
 
   /**
