@@ -85,7 +85,9 @@ function hasBallast(directory: string): boolean {
       await until(() => received.length >= MESSAGES.length);
       expect(received).toEqual(MESSAGES);
       const sender = await connect(`mqtt://${again}`, { clientId: 'device', protocolVersion: 5, reconnectPeriod: 0 });
-      await expect(sender.publishAsync('a', 'too much', { qos: 1 })).rejects.toThrow(/quota exceeded/i);
+      const refused = new Promise((resolve) => sender.once('disconnect', resolve));
+      sender.publish('a', 'too much', { qos: 1 }, () => {});
+      expect(await refused).toMatchObject({ reasonCode: 0x97 });
 
       rmSync(place.filler);
       await until(async () => !(await health()).includes('rejects appends'));
