@@ -1,6 +1,6 @@
 // Where a new subscription starts on a broker whose feed lags.
 
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type Cluster, hold, threeBrokers } from '../support/cluster-fixture.js';
 
@@ -130,4 +130,65 @@ it('a session does not move before its subscription has started', async () => {
   const resumed = await cluster.connect(a, { clientId: 'reader', ...PERSISTENT });
   await recover();
   expect(resumed.payloads).toEqual(['v3']);
+});
+
+it('a crash right after SUBACK adds no earlier message', async () => {
+  const { cluster, a, b, publisher, reader } = await start();
+  hold(b, 'endsWaitFor');
+  publisher.publish('state', 'earlier');
+  await cluster.pass(10);
+  // The log end arrives after the first write of the subscription, and the second write is slow.
+  const describeShard = b.storage.describeShard.bind(b.storage);
+  const later = (ms: number) => new Promise<void>((resolve) => cluster.clock.setTimer(ms, resolve));
+  jest.spyOn(b.storage, 'describeShard').mockImplementation((shard) => later(100).then(() => describeShard(shard)));
+  reader.subscribe('state');
+  await cluster.pass(10);
+  const { transact } = b.meta;
+  b.meta.transact = (...given) => later(300).then(() => transact(...given));
+  while (reader.log.length === 0) await cluster.pass(20);
+  cluster.kill(b);
+  publisher.publish('state', 'later');
+  const resumed = await cluster.connect(a, { clientId: 'reader', ...PERSISTENT });
+  await cluster.pass(1000);
+  expect([reader.log, resumed.payloads]).toEqual([['suback 1 0x01'], ['later']]);
+});
+
+describe('A replay', () => {
+  async function lagging() {
+    const [cluster, a, b] = await threeBrokers({ streams: ['events events/#'] });
+    running = cluster;
+    const publisher = await cluster.connect(a, { clientId: 'publisher' });
+    const reader = await cluster.connect(b, { clientId: 'reader' });
+    const release = hold(b, 'endsWaitFor');
+    publisher.publish('events/1', 'earlier');
+    await cluster.pass(10);
+    return { cluster, b, publisher, reader, release };
+  }
+
+  it.each([
+    ['latest', () => '$replay/latest/events/#', 0],
+    ['Retain Handling 2', () => '$replay/earliest/events/#', 2],
+    ['the current time', (nowMs: number) => `$replay/${new Date(nowMs).toISOString()}/events/#`, 0],
+  ] as const)('with %s delivers no earlier message', async (_, filterAt, retainHandling) => {
+    const { cluster, publisher, reader, release } = await lagging();
+    reader.subscribe(filterAt(cluster.clock.wallTime()), { retainHandling });
+    await cluster.pass(10);
+    release();
+    publisher.publish('events/1', 'later');
+    await cluster.pass(500);
+    expect([reader.log[0], reader.payloads]).toEqual(['suback 1 0x01', ['later']]);
+  });
+
+  it('from latest gets a PUBLISH right behind its SUBSCRIBE, also if storage names the log end late', async () => {
+    const { cluster, b, reader, release } = await lagging();
+    const describeShard = b.storage.describeShard.bind(b.storage);
+    const later = () => new Promise<void>((resolve) => cluster.clock.setTimer(300, resolve));
+    jest.spyOn(b.storage, 'describeShard').mockImplementation((shard) => later().then(() => describeShard(shard)));
+    reader.subscribe('$replay/latest/events/#');
+    reader.publish('events/1', 'own');
+    for (let step = 0; step < 5; step++) await cluster.pass(100);
+    release();
+    for (let step = 0; step < 10; step++) await cluster.pass(100);
+    expect(reader.payloads).toEqual(['own']);
+  });
 });

@@ -121,12 +121,21 @@ describe.each([4, 5] as const)('On a full disk, a consumer of version %i that al
     const consumer = await resumeWithBacklog(test);
     expect([payloadsOf(consumer), consumer.isOpen]).toEqual([['one', 'two'], true]);
     for (const packet of consumer.take()) if (packet.type === 'publish') consumer.puback(packet.packetId);
-    await test.advance('2s');
+    await test.advance('3s');
     expect(consumer.isOpen).toBe(false);
     test.failAppends(undefined);
     const returned = await test.connect(persistent('subscriber'));
     await test.idle();
     expect(payloadsOf(returned)).toEqual([]);
+  });
+
+  it('stays connected between two jobs, while it acknowledges some in every second', async () => {
+    await using test = await TestBroker.start();
+    const consumer = await resumeWithBacklog(test);
+    for (const packet of consumer.take()) if (packet.type === 'publish') consumer.puback(packet.packetId);
+    await test.advance('1s');
+    test.failAppends(undefined);
+    expect(consumer.isOpen).toBe(true);
   });
 
   it('is closed after 30 seconds if it acknowledges nothing', async () => {

@@ -1,7 +1,7 @@
 // A client with a clean session on each broker, which publishes and subscribes at QoS 1.
 //
-// Invariant: once a connection has got a message from another, it gets all further acknowledged ones of that connection,
-// or ends. Starting at the first message exempts a subscription that was made while a peer was silent.
+// Invariant: a connection gets every acknowledged message that is published after its SUBACK, or ends. So it does once
+// it has got an earlier message of that publisher.
 
 import { isFailure } from '@robustmq/mqtt-broker/client/internal';
 import type { ToldClient } from '../brokers/told-client.js';
@@ -24,6 +24,7 @@ export class ConnectedSubscribers {
   readonly #parts: Pick<Site, 'cluster' | 'traffic'>;
   readonly #sent = new Map<string, Sent>();
   readonly #clients: ToldClient[] = [];
+  readonly #subackMs = new Map<ToldClient, number>();
   readonly #served = new Set<ClusterNode>();
   #attempts = 0;
   #isJudged = false;
@@ -50,7 +51,7 @@ export class ConnectedSubscribers {
     const from = await traffic.connect(node, { clientId: `connected ${++this.#attempts} on ${node.name}` });
     if (from === undefined) return;
     this.#clients.push(from);
-    void from.subscribe(TOPIC, 1);
+    void from.subscribe(TOPIC, 1).then((reason) => isFailure(reason) || this.#subackMs.set(from, run.nowMs));
     for (; from.isOpen && !this.#isJudged; await run.pause(PUBLISH_MS)) {
       const sent: Sent = { label: `message ${this.#sent.size + 1}`, from, publishedMs: run.nowMs };
       this.#sent.set(sent.label, sent);
@@ -68,11 +69,12 @@ export class ConnectedSubscribers {
       const got = new Set(client.got.flatMap((label) => this.#sent.get(label) ?? []));
       const newestMs = Math.max(...Array.from(got, ({ publishedMs }) => publishedMs));
       const lastOf = new Map(Array.from(got, ({ from, publishedMs }) => [from, publishedMs]));
+      const subackMs = this.#subackMs.get(client) ?? Number.POSITIVE_INFINITY;
       const heard = new Set<ToldClient>();
       for (const sent of this.#sent.values()) {
         const { label, from, publishedMs, acknowledgedMs } = sent;
         if (got.has(sent)) heard.add(from);
-        if (acknowledgedMs === undefined || !heard.has(from)) continue;
+        if (acknowledgedMs === undefined || !(heard.has(from) || publishedMs > subackMs)) continue;
         if (got.has(sent)) this.#parts.cluster.run.count('messages for connected subscribers');
         else if (publishedMs < (lastOf.get(from) ?? 0) || acknowledgedMs + OVERTAKEN_MS_MAX < newestMs)
           throw new Error(

@@ -2,7 +2,8 @@
 //
 // A broker learns of its peers' appends with a delay. A subscription that started at the ends that it knows would get
 // messages that were acknowledged before the SUBSCRIBE, possibly after a newer retained one. The ends are requested
-// while the subscription is stored and announced, and it enters the subscription index when they arrive.
+// while the subscription is stored and announced, and it enters the subscription index when they arrive. A replay from
+// `latest` waits for them too, in any session.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -12,7 +13,7 @@ import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { Session } from '../../sessions/state/session.js';
 import type { DispatchedOffsets } from '../../storage/log/dispatched-offsets.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
-import { SUBACK_MS_MAX } from './suback-timeout.js';
+import { SUBACK_MS_MAX, SubackTimeout } from './suback-timeout.js';
 
 interface PendingStartsDeps {
   readonly clock: Clock;
@@ -61,6 +62,25 @@ export class PendingStarts {
     if (round === undefined) return;
     this.#pending.set(session, (this.#pending.get(session) ?? new Map()).set(filter, round));
     round.listeners.push((outcome) => this.#pending.get(session)?.get(filter) === round && onOutcome(outcome));
+  }
+
+  /**
+   * Like add(), for a replay of `filter` whose whole topic filter is `key`. It is pending until the promise settles.
+   * Returns undefined on a broker without peers. Errors: SubackTimeout.
+   */
+  addReplay(
+    session: Session,
+    { key, filter }: { readonly key: string; readonly filter: string },
+  ): Promise<void> | undefined {
+    const round = this.#roundFor([filter]);
+    if (round === undefined) return undefined;
+    this.#pending.set(session, (this.#pending.get(session) ?? new Map()).set(key, round));
+    round.listeners.push(() => this.#pending.get(session)?.get(key) === round && this.remove(session, key));
+    const known = round.done.then((outcome) =>
+      outcome === 'timedOut' ? Promise.reject(new SubackTimeout()) : undefined,
+    );
+    known.catch(() => {}); // the replay may have been refused before it waits
+    return known;
   }
 
   /** Asks for the log ends of these filters. Returns undefined on a broker without peers. Never rejects. */

@@ -5,10 +5,12 @@
 //      it is stored, unless it is pending until storage has named the log ends. The client's next PUBLISH waits for that,
 //      so a client that publishes right after its SUBSCRIBE receives its own message and any response.
 //   2. Store. A persistent session's subscriptions are written to the metadata. For any session, the peers confirm the
-//      filters, and share groups and replays store their cursors. The step also waits for the pending subscriptions.
+//      filters, and share groups and replays store their cursors. The step also waits for the pending subscriptions,
+//      and stores where they start.
 //   3. Roll back, if step 2 has failed or timed out. The session gets its previous subscriptions back.
 //   4. Acknowledge. SUBACK has a failure code for each filter that was refused or rolled back. The connection is closed
-//      instead if a pending subscription has timed out, or in MQTT 3.1, which has no failure code, for anything but a denial.
+//      instead if step 2 has timed out, because clients reconnect, but many ignore a failure code. It is also closed in
+//      MQTT 3.1, which has no failure code, for anything but a denial.
 //   5. Deliver what must follow SUBACK: replays, the backlog of share groups, and the retained messages, which reflect
 //      everything published before the subscription became active.
 //
@@ -39,7 +41,7 @@ import { type ActiveSubscriptions, parseFilter } from './active-subscriptions.js
 import { isExclusive } from './exclusive-prefix.js';
 import type { PendingStarts } from './pending-starts.js';
 import type { Reservation, RetainedOnSubscribe } from './retained-on-subscribe.js';
-import { withSubackTimeout } from './suback-timeout.js';
+import { SubackTimeout, withSubackTimeout } from './suback-timeout.js';
 import type { Grant, IdentifiedRequest, SubscriptionGranter } from './subscription-granter.js';
 
 /** The filters of a packet that take effect together, in about ten milliseconds. */
@@ -80,10 +82,12 @@ interface AddedPart {
   readonly confirmations: readonly Promise<void>[];
 }
 
+type StoreOutcome = 'stored' | 'failed' | 'timedOut';
+
 /** The filters of a part after step 3. Unless it is `stored`, it has only failure codes and no grants. */
 interface AppliedPart extends Omit<AddedPart, 'confirmations'> {
-  /** `timedOut`: a pending subscription has timed out, which has closed the connection. */
-  readonly outcome: 'stored' | 'failed' | 'timedOut';
+  /** `timedOut` has closed the connection. */
+  readonly outcome: StoreOutcome;
   readonly reservation?: Reservation;
 }
 
@@ -154,19 +158,24 @@ export class SubscribeHandler {
     const reservation = retainedOnSubscribe.reserve(session, withRetained(granted), { started, hasQueue, added });
 
     // 2. Store.
-    const isStored = granted.length === 0 || (await this.#store(session, 'a subscription', confirmations));
-    const isTimedOut = started !== undefined && (await started) === 'timedOut';
-    if (isStored && !isTimedOut) {
-      if (started !== undefined) this.#storeInBackground(session); // the start offsets may have moved
-      return { outcome: 'stored', codes, reasonString, granted, reservation };
-    }
+    let outcome = granted.length === 0 ? 'stored' : await this.#store(session, 'a subscription', confirmations);
+    if (outcome === 'timedOut' && granted.every(({ record }) => record.qos === 0)) outcome = 'failed'; // nothing is owed
+    if (started !== undefined && (await started) === 'timedOut') outcome = 'timedOut';
+    // The start offsets may have moved. After a crash, the first ones would add messages from before the SUBSCRIBE.
+    if (outcome === 'stored' && started !== undefined && isOwned(session))
+      outcome = await this.#store(session, 'a subscription');
+    if (outcome === 'stored') return { outcome, codes, reasonString, granted, reservation };
 
     // 3. Roll back.
+    if (outcome === 'timedOut')
+      link.port.disconnect(ReasonCode.implementationSpecificError, 'broker', new SubackTimeout().message);
     for (const grant of [...granted].reverse()) await subscriptions.rollBack(session, grant, { wasSaved });
-    if (isTimedOut) this.#storeInBackground(session); // step 2 may have stored what is now rolled back
+    // Step 2 may have stored what is now rolled back. No packet waits for this write.
+    if ((outcome === 'timedOut' || started !== undefined) && isOwned(session))
+      void session.writeChanges(this.#deps.logger, 'subscriptions');
     void retainedOnSubscribe.send(session, [], reservation); // ends the reservation
     const failures = codes.map((code) => (isFailure(code) ? code : ReasonCode.unspecifiedError));
-    return { outcome: isTimedOut ? 'timedOut' : 'failed', codes: failures, reasonString, granted: [] };
+    return { outcome, codes: failures, reasonString, granted: [] };
   }
 
   /** Step 1: adds a subscription for each filter that is granted. */
@@ -202,26 +211,20 @@ export class SubscribeHandler {
     return { codes, reasonString, granted, confirmations };
   }
 
-  /** Step 2: returns whether the changes are stored and confirmed. Logs a failure. */
+  /** Step 2: stores the changes, and waits for their confirmations. Logs a failure. */
   async #store(
     session: Session,
     what: 'a subscription' | 'the end of a subscription',
     confirmations: readonly Promise<void>[] = [],
-  ): Promise<boolean> {
+  ): Promise<StoreOutcome> {
     try {
       if (session.lifetime === 'durable') await session.saveSubscriptions();
       await withSubackTimeout(this.#deps.clock, confirmations);
-      return true;
+      return 'stored';
     } catch (error) {
       this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
-      return false;
+      return error instanceof SubackTimeout ? 'timedOut' : 'failed';
     }
-  }
-
-  /** No packet waits for this write. A migration stores the changes itself (session-sender.ts). */
-  #storeInBackground(session: Session): void {
-    const isOwner = session.phase === 'connected' || session.phase === 'offline';
-    if (isOwner) void session.writeChanges(this.#deps.logger, 'subscriptions');
   }
 
   /** Step 4: sends SUBACK. */
@@ -335,7 +338,7 @@ export class SubscribeHandler {
         : await this.#inParts(link, topicFilters, slicing, removeAndStore);
     if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
 
-    if (outcomes.some((isStored) => isStored !== true)) {
+    if (outcomes.some((outcome) => outcome !== 'stored')) {
       link.port.disconnect(ReasonCode.unspecifiedError, 'broker', 'an UNSUBSCRIBE could not be stored');
       return;
     }
@@ -382,6 +385,9 @@ export class SubscribeHandler {
     return await Promise.all(parts);
   }
 }
+
+/** False once the session ends or migrates. A migration stores the changes itself (session-sender.ts). */
+const isOwned = ({ phase }: Session): boolean => phase === 'connected' || phase === 'offline';
 
 const withRetained = (granted: readonly Grant[]): Grant[] => granted.filter(({ getsRetained }) => getsRetained);
 

@@ -81,6 +81,8 @@ export interface ReplayRequest {
   readonly record: SubscriptionRecord;
   readonly filter: string;
   readonly start: ReplayStart;
+  /** Resolves when this broker knows the log ends that its peers had reached at the SUBSCRIBE. */
+  readonly endsKnown?: Promise<void> | undefined;
 }
 
 interface Scans {
@@ -240,7 +242,8 @@ export class ReplaySubscriptions {
       replay.restore(inflight);
     }
     try {
-      replay.positioned = this.#findPosition(replay, start, how);
+      const find = () => this.#findPosition(replay, start, how);
+      replay.positioned = request.endsKnown?.then(find) ?? find();
       await replay.positioned;
     } catch (error) {
       replay.findPosition = () => this.#findPosition(replay, start, how);

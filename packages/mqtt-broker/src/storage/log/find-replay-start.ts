@@ -1,11 +1,11 @@
 import { at } from '@robustmq/stdx/at';
-import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { FixedPosition } from '../../protocol/replay-position-parser.js';
 import type { StreamShards } from './stream-shards.js';
 
 /**
- * Returns the offset at which a replay starts. The result lies between the log start and `end`, which is the offset
- * after the last published message. Errors: StorageError.
+ * Returns the offset at which a replay starts. The result lies between the log start and the log end. `end` is the
+ * highest end that this broker has seen, which may lag behind the appends of peers. Errors: StorageError.
  */
 export async function findReplayStart(
   start: FixedPosition,
@@ -15,10 +15,11 @@ export async function findReplayStart(
   const { logStart, end: storedEnd } = await storage.describeShard(shard);
   // The offset may come from a peer that is ahead of this broker.
   if (start.kind === 'offset' && start.offset <= storedEnd) return Math.max(start.offset, logStart);
-  let from: number = logStart;
-  if (start.kind === 'offset') from = start.offset;
-  else if (start.kind === 'time') from = await storage.offsetAtTime(shard, start.timestampMs);
-  return Math.min(Math.max(from, logStart), end()) as Offset; // between two offsets
+  if (start.kind === 'time') {
+    const from = await storage.offsetAtTime(shard, start.timestampMs);
+    return Math.min(Math.max(from, logStart), Math.max(storedEnd, end()));
+  }
+  return Math.min(Math.max(start.kind === 'offset' ? start.offset : 0, logStart), end());
 }
 
 export interface StreamStartDeps {

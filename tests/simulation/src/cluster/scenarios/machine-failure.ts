@@ -70,10 +70,10 @@ export const MACHINE_FAILURE: Readonly<Record<string, Scenario>> = {
       const isDelivered = () => subscribers.every(({ got }) => got.includes('after'));
       await run.expect('deliveries resume with the PUBACKs', isDelivered, 500);
     };
-    const newcomer = async () => (await stage.connect(parts, others[1], 'newcomer')).subscribe('news', 1);
+    const newcomer = async () => (await stage.connect(parts, others[1], 'newcomer')).subscribe('news', 0);
     const expectNewcomer = async () => {
       const reason = await run.within(3_000 + ELECTION_MS, newcomer());
-      await run.expect('an unrelated CONNECT and a clean SUBSCRIBE do not wait for the lease', () => reason === 1);
+      await run.expect('an unrelated CONNECT and a SUBSCRIBE at QoS 0 do not wait for the lease', () => reason === 0);
     };
     await Promise.all([expectDelivery(), expectNewcomer()]);
   },

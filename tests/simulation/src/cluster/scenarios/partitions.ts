@@ -95,6 +95,45 @@ export const PARTITIONS: Readonly<Record<string, Scenario>> = {
     await parts.traffic.finish();
   },
 
+  'clean-subscription-in-a-partition': async (stage) => {
+    const { run } = stage;
+    const parts = await stage.start();
+    const { cluster } = parts;
+    const [silent, other] = [cluster.node(2), cluster.node(3)];
+    const publisher = await stage.connect(parts, silent, 'shop');
+    const bystander = await stage.connect(parts, other, 'bystander');
+    await bystander.subscribe('known', 1);
+    await bystander.subscribe('raised', 0);
+    const filters = { new: 'new', raised: 'raised', known: 'known', shared: '$share/group/shared' };
+    const readers = await Promise.all(
+      Object.entries(filters).map(async ([topic, filter]) => {
+        return { topic, filter, client: await stage.connect(parts, other, `reader of ${topic}`) };
+      }),
+    );
+    run.tell(silent.name, `cannot reach the broker of ${other.name}, too briefly for an eviction`);
+    const pair = [silent.machine.address, other.machine.address];
+    const repair = cut(cluster, (from, to, route) => isBrokerLink(route) && pair.includes(from) && pair.includes(to));
+    const repaired = run.pause(7_000).then(repair);
+    await run.pause(3_000);
+    const answersAtOnce = async (what: string, answer: Promise<unknown>) => {
+      const isAnswered = (await run.within(500, answer)) !== undefined;
+      await run.expect(`${what} does not wait for the silent node`, () => isAnswered, 1);
+    };
+    const read = async ({ topic, filter, client }: (typeof readers)[number]) => {
+      const subscribed = client.subscribe(filter, 1);
+      if (topic === 'known') await answersAtOnce('the SUBACK of a known filter', subscribed);
+      await answersAtOnce('PINGRESP', client.ping());
+      await answersAtOnce('a SUBACK at QoS 0', client.subscribe(`beside/${topic}`, 0));
+      await run.expect(`${filter} is granted`, async () => (await subscribed) === 1, WAIT_MS_MAX);
+      const payloads = Array.from({ length: 10 }, (_, number) => `${topic} ${number}`);
+      await Promise.all(payloads.map((payload) => publisher.publish({ topic, payload, qos: 1 })));
+      await repaired;
+      await run.expect(`${filter} gets every message after its SUBACK`, () => `${client.got}` === `${payloads}`, 5_000);
+    };
+    await Promise.all(readers.map(read));
+    await parts.traffic.finish();
+  },
+
   'brief-faults': async (stage) => {
     const parts = await stage.start();
     const { network } = stage.run.runtime;
