@@ -206,7 +206,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'group-forgets-transfers',
     what: 'the next coordinator of a share group repeats the QoS 2 messages that sessions have taken over',
     violations: [HISTORY.duplicated],
-    from: 50_001,
+    from: 50_004,
     file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
     changes: [['if (stored !== undefined) await this.#gatherTransfers(name);', '']],
   },

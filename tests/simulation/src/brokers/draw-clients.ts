@@ -54,6 +54,8 @@ export function drawClients(prng: Prng, serving: Serving, groupQoS: 1 | 2): read
     const topics = [`${own}/a`, `${own}/a`, `${own}/b`, `${own}/c`, `shared/${i}`, `later/${i}`, `free/${i}`];
     plans.push(plan(`pub${i}`, { topics }));
   }
+  // Only a busy group has uncommitted messages at a crash.
+  if (groupQoS === 2) plans.push(plan(`pub${publishers}`, { topics: [`shared/${publishers}`], publishMs: 40 }));
   const rival = { filters: [{ filter: `$exclusive/${JOBS}`, qos: 1 }] } as const; // exclusive to one of them
   plans.push(
     plan('rival0', { ...rival, expirySeconds: 0 }),
