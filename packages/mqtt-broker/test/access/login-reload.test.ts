@@ -3,11 +3,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it, jest } from '@jest/globals';
+import { afterAll, describe, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { until } from '@robustmq/stdx/internal/waits';
 import { SignJWT } from 'jose';
 import type { AuthOptions } from '../../src/access/auth-options.js';
+import { LoginStamps } from '../../src/access/login-change.js';
 import { AccessStore, hashPassword } from '../../src/index.js';
 import { TimeSlicedQueue } from '../../src/limits/time-sliced-queue.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
@@ -204,6 +205,41 @@ it.each([
   await reload(test, { ...BY_TENANT, acl: { rules: [OFFICE, ...rules] } });
   await test.advance('6s');
   expect(await received(test, test.office)).toEqual([]);
+});
+
+describe('a delayed message', () => {
+  const BY_NAME = { ...OPEN, jwt: { ...JWT, claims: ['name'] } };
+  const BY_BOTH = { ...BY_TENANT, jwt: { ...JWT, claims: ['name', 'tenant'] } };
+  const ONLY_C = { ...BY_BOTH, acl: { rules: [OFFICE, 'allow all c/${claim.tenant}/#'] } };
+
+  it.each([
+    ['of 0.14.0 is published if its token could not supply the new claim', BY_NAME, BY_BOTH, ['b/late']],
+    ['of 0.14.0 is dropped if no value of the new claim allows it', BY_NAME, ONLY_C, []],
+    ['of 0.14.0 is judged by its claims if it has all', { ...BY_BOTH, acl: OPEN.acl }, BY_BOTH, []],
+  ])('%s', async (_, before, after, published) => {
+    await using test = await start(before);
+    const office = await withPassword(test, 'office');
+    await office.subscribe('#');
+    const unstamped = jest
+      .spyOn(LoginStamps.prototype, 'loginToStore')
+      .mockImplementation((who) => who.loginPermissions);
+    await publish(await withToken(test), '$delayed/5/b/late');
+    unstamped.mockRestore();
+    await reload(test, after);
+    await test.advance('6s');
+    expect(await received(test, office)).toEqual(published);
+  });
+
+  it('gets no claim that its login could have had', async () => {
+    await using test = await start({ ...BY_BOTH, users: { ...USERS, bob: HASH }, acl: OPEN.acl });
+    const office = await withPassword(test, 'office');
+    await office.subscribe('#');
+    await publish(await withPassword(test, 'bob'), '$delayed/5/b/password');
+    await publish(await test.connect({ password: await tokenOf(test, { tenant: undefined }) }), '$delayed/5/b/token');
+    await reload(test, BY_BOTH);
+    await test.advance('6s');
+    expect(await received(test, office)).toEqual([]);
+  });
 });
 
 it('a login under the new settings is judged by its own claims', async () => {
