@@ -3,7 +3,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
 import { declareNodesLost, lostRanges } from '../src/client/index.js';
-import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/node-loss-plan.js';
+import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/restored-offset.js';
 import { RealNodes, until } from './real-nodes.js';
 import { Records } from './records.js';
 import { texts } from './simulated-journal.js';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { expect } from '@jest/globals';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/node-loss-plan.js';
+import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/restored-offset.js';
 import { type RealNodes, until } from './real-nodes.js';
 import { texts } from './simulated-journal.js';
 

@@ -7,12 +7,11 @@ import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 const SHARD = parseShardId('s');
 
-async function startTwo(options: ConstructorParameters<typeof SimulatedNodes>[0] = {}) {
-  const cluster = new SimulatedNodes(options);
+async function startTwo(options: ConstructorParameters<typeof SimulatedNodes>[0] = {}, running = 2) {
+  const cluster = new SimulatedNodes(options, running + 1);
   const [first, second] = cluster.nodes;
   await cluster.pass(2_000, () => {
-    first.start();
-    second.start();
+    for (const node of cluster.nodes.slice(0, running)) node.start();
   });
   await cluster.pass(1_000, () => lifeOf(first).storage.createShard(SHARD, { cleanup: 'keep' }));
   /** Returns whether the current writer acknowledged the record. */
@@ -97,4 +96,39 @@ it('continues alone after the other node was unregistered without having stored 
   await cluster.pass(10_000, () => cluster.nodes[0].crash('power'));
   await cluster.pass(10_000, () => cluster.nodes[0].start());
   expect(await append('one')).toBe(true);
+});
+
+it.each([2, 4])('with factor %i, a new node lets a takeover do without the lost half of the nodes', async (factor) => {
+  const { cluster, first, append, payloads } = await startTwo({ replicationFactor: factor }, factor);
+  expect(await append('all')).toBe(true);
+  const lost = cluster.nodes.slice(0, factor / 2);
+  expect(first.running?.engine.shards.find(SHARD)).toBeDefined();
+  await cluster.pass(5_000, () => lost.map((node) => node.crash('power')));
+  expect(await append('half')).toBe(false);
+  await cluster.pass(5_000, () => cluster.nodes.at(-1)?.start());
+  expect(await append('with the new node')).toBe(true);
+  expect([...(await payloads())]).toEqual(expect.arrayContaining(['all', 'with the new node']));
+  for (const { replicas } of await cluster.segments())
+    expect(replicas.filter(({ node }) => node > factor / 2)).toHaveLength(factor / 2 + 1);
+});
+
+it('the empty disk of a new node does not determine the end of a segment', async () => {
+  const { cluster, first, second, append, payloads } = await startTwo({ replicationFactor: 2 });
+  expect(await append('both')).toBe(true);
+  await cluster.pass(5_000, () => [first, second].map((node) => node.crash('power')));
+  await cluster.pass(5_000, () => cluster.nodes[2].start());
+  expect(await append('nobody')).toBe(false);
+  await cluster.pass(5_000, () => second.start());
+  expect(await append('two again')).toBe(true);
+  expect([...(await payloads())]).toEqual(expect.arrayContaining(['both', 'two again']));
+});
+
+it('a handover with factor 2 does not wait for a copy of the open segment on a third node', async () => {
+  const { cluster, first, append } = await startTwo({ replicationFactor: 2 });
+  expect(await append('both')).toBe(true);
+  await cluster.pass(2_000, () => cluster.nodes[2].start());
+  const [open] = await cluster.segments();
+  await cluster.pass(1_000, () => lifeOf(first).engine.handOver());
+  const [closed] = await cluster.segments();
+  expect([closed?.state, closed?.replicas.length]).toEqual(['closed', open?.replicas.length]);
 });

@@ -1,7 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
+import { RECORD_HEADER_BYTES } from '../batch/batch-format.js';
 import type { SegmentRecord, ShardRecord } from '../model/meta-records.js';
-import { OFFSETS_OF_SEGMENT_MAX, planNodeLoss } from './node-loss-plan.js';
+import { planNodeLoss } from './node-loss-plan.js';
+import { OFFSETS_OF_SEGMENT_MAX, restoredOffset } from './restored-offset.js';
 
+const NOW_MS = Date.UTC(2027, 0);
 const disk = (node: number) => ({ node, incarnation: `disk-${node}` });
 const shard: ShardRecord = {
   name: 's',
@@ -17,7 +20,7 @@ const given = (...nodes: number[]) => ({
   disks: new Set<string>(),
   home: disk(1),
   token: 'new',
-  nowMs: 9,
+  nowMs: NOW_MS,
 });
 const closed = (epoch: number, [base, end]: readonly [number, number], ...nodes: number[]): SegmentRecord => ({
   epoch,
@@ -65,8 +68,8 @@ describe('a shard after nodes are declared lost', () => {
     const end = 10 + OFFSETS_OF_SEGMENT_MAX;
     const result = planNodeLoss(shard, [closed(3, [0, 10], 2, 3), open(10, 3, 2)], given(2, 3));
     expect(result?.lost).toEqual([
-      { shard: 's', from: 5, to: 10, end: 'known', atMs: 9 },
-      { shard: 's', from: 10, to: end, end: 'unknown', atMs: 9 },
+      { shard: 's', from: 5, to: 10, end: 'known', atMs: NOW_MS },
+      { shard: 's', from: 10, to: end, end: 'unknown', atMs: NOW_MS },
     ]);
     expect(result?.put.map(({ state, base, replicas }) => [state, base, replicas])).toEqual([
       ['closed', 0, []],
@@ -80,5 +83,19 @@ describe('a shard after nodes are declared lost', () => {
     const tiered = { ...closed(3, [0, 10], 2, 3), tier: { objects: 'o', partBytes: 1 } };
     const result = planNodeLoss(shard, [tiered, open(10, 1, 2, 3)], given(2, 3));
     expect(result).toMatchObject({ put: [{ epoch: 3, tier: tiered.tier, replicas: [] }, { votes: 'all' }], lost: [] });
+  });
+});
+
+describe('a shard that was restored, and then loses its open segment,', () => {
+  const restoredAt = (nowMs: number) => restoredOffset(10, { backupMs: NOW_MS - 86_400_000, nowMs });
+  const continuesAt = (base: number) => planNodeLoss(shard, [open(base, 2, 3)], given(2, 3))?.put.at(-1)?.base ?? 0;
+
+  it.each([7, 30, 71, 73])('continues below the next restore, %i minutes after the first', (minutes) => {
+    expect(continuesAt(restoredAt(NOW_MS - minutes * 60_000))).toBeLessThan(restoredAt(NOW_MS + 1));
+  });
+
+  it.each([-3_600_000, 0, 1])('skips the records of the largest segment, even %i ms after the restore', (agoMs) => {
+    const base = restoredAt(NOW_MS - agoMs);
+    expect(continuesAt(base) - base).toBeGreaterThan(2 ** 32 / RECORD_HEADER_BYTES);
   });
 });

@@ -11,9 +11,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { LostRange, Replica, SegmentRecord, ShardRecord } from '../model/meta-records.js';
 import { fenceQuorum } from '../model/quorum.js';
-
-/** Exceeds the offset span of any segment: a record takes at least four bytes, and a segment at most 4 GiB. */
-export const OFFSETS_OF_SEGMENT_MAX = 2 ** 32;
+import { endOfHole } from './restored-offset.js';
 
 export interface LostNodes {
   readonly nodes: ReadonlySet<number>;
@@ -56,7 +54,7 @@ export function planNodeLoss(
     const surviving = replicas.filter(({ node, incarnation }) => !nodes.has(node) && !disks.has(incarnation));
     const isHole = surviving.length === 0 && replicas.length > 0 && !segment.tier;
     const base = state === 'prepared' ? end : segment.base;
-    end = segment.end ?? (isHole ? base + OFFSETS_OF_SEGMENT_MAX : base);
+    end = segment.end ?? (isHole ? endOfHole(base, nowMs) : base);
     isOpenLeft = state !== 'closed' && !isHole;
     holders = surviving;
     if (isHole) {
@@ -104,12 +102,12 @@ export const ROLLBACK_LOSS = 'records may be lost: the disks that could have the
 
 /** Returns the loss of whatever followed `from` on disks that were rolled back. */
 export function rollbackLoss(shard: string, from: number, atMs: number): LostRange {
-  return { shard, from, to: from + OFFSETS_OF_SEGMENT_MAX, end: 'unknown', atMs, cause: 'rollback' };
+  return { shard, from, to: endOfHole(from, atMs), end: 'unknown', atMs, cause: 'rollback' };
 }
 
 export const POSSIBLE_LOSS = 'records may be lost: a quorum of the replicas was declared lost';
 
 /** Returns the loss of whatever the lost disks had acknowledged after `from`, where the surviving replicas end. */
 export function possibleLoss(shard: string, from: number, atMs: number): LostRange {
-  return { shard, from, to: from + OFFSETS_OF_SEGMENT_MAX, end: 'unknown', atMs, isPossible: true };
+  return { shard, from, to: endOfHole(from, atMs), end: 'unknown', atMs, isPossible: true };
 }

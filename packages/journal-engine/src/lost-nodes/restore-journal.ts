@@ -35,9 +35,9 @@ import { closedRecordAt } from '../segment/closed-segment-metadata.js';
 import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { BackupSegmentWriter } from './backup-segment-writer.js';
-import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
+import { holeOf } from './node-loss-plan.js';
 import { batchesOfAny, OfflineJournalReader, type SourceDirectories } from './offline-journal-reader.js';
-import { restoredOffset } from './restored-offset.js';
+import { OFFSETS_OF_SEGMENT_MAX, restoredOffset } from './restored-offset.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
 
 export interface JournalRestoreOptions {

@@ -20,7 +20,8 @@ import type { OpenDisk } from '../disk/open-disk.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
 import { recoverSegment, salvagedFloor } from '../disk/recover-segment.js';
 import { writeSidecar } from '../disk/segment-flusher.js';
-import { holeOf, OFFSETS_OF_SEGMENT_MAX, ROLLBACK_LOSS, rollbackLoss } from '../lost-nodes/node-loss-plan.js';
+import { holeOf, ROLLBACK_LOSS, rollbackLoss } from '../lost-nodes/node-loss-plan.js';
+import { endOfHole } from '../lost-nodes/restored-offset.js';
 import { JournalError } from '../model/errors.js';
 import { isReplicated, type LostRange, type Replica, type SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
@@ -81,7 +82,7 @@ interface Chain {
    */
   readonly reopened: Segment[];
   /** The segments on lost disks, which readers skip. */
-  readonly holes: SegmentRecord[];
+  readonly holes: { readonly hole: SegmentRecord; readonly end: LostRange['end'] }[];
   readonly dropped: SegmentRecord[];
   readonly producers: StoredProducers;
   readonly end: number;
@@ -196,17 +197,17 @@ function isLost({ lostDisks }: RecoveryContext, { replicas, tier }: SegmentRecor
 
 /** Replaces a segment with a hole: a closed segment with no data and no replicas, whose offsets are not reused. */
 function replaceWithHole(
-  { logger, indexIntervalBytes }: RecoveryContext,
+  { clock, logger, indexIntervalBytes }: RecoveryContext,
   chain: Chain,
   { base, record }: { base: number; record: SegmentRecord },
 ): Segment {
   const { name: shard, uid } = chain.registered.record;
-  const end = record.end ?? base + OFFSETS_OF_SEGMENT_MAX;
+  const end = record.end ?? endOfHole(base, clock.wallTime());
   const hole = holeOf(record, { base, end });
   const segment = holeSegment(uid, hole, indexIntervalBytes);
   chain.closed.push(segment);
   if (record.replicas.length === 0) return segment; // already a hole
-  chain.holes.push(hole);
+  chain.holes.push({ hole, end: record.end === undefined ? 'unknown' : 'known' });
   logger.error({ shard, from: base, to: end }, 'records are lost: their disk was declared lost');
   return segment;
 }
@@ -214,10 +215,10 @@ function replaceWithHole(
 /** Returns one range for each run of new holes. The trimmed part is no loss. */
 function lossesOf({ registered: { record }, holes }: Chain, atMs: number): LostRange[] {
   const ranges: LostRange[] = [];
-  for (const { base, end: to = base } of holes) {
+  for (const { hole, end } of holes) {
+    const { base, end: to = base } = hole;
     if (to <= Math.max(base, record.logStart)) continue;
     const from = (ranges.at(-1)?.to === base ? ranges.pop()?.from : undefined) ?? Math.max(base, record.logStart);
-    const end = to - base === OFFSETS_OF_SEGMENT_MAX ? 'unknown' : 'known';
     ranges.push({ shard: record.name, from, to, end, atMs, cause: 'lostDisk' });
   }
   return ranges;
@@ -315,7 +316,7 @@ function changeOf({ registered, reopened, dropped, holes, end, lost }: Chain, re
   return {
     from: registered,
     to: withReservation({ ...withoutReservation(record), epoch }),
-    put: [...holes, ...closed, ...skipped, next],
+    put: [...holes.map(({ hole }) => hole), ...closed, ...skipped, next],
     drop: dropped.filter(({ epoch: dead }) => !closed.some((segment) => segment.epoch === dead)),
     tombstones: [],
     lost,

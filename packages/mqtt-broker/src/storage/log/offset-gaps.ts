@@ -1,8 +1,8 @@
 // A restore or a recovery continues each journal shard far above its old end, so that no offset is reused.
 
 /**
- * The size of the gap after a recovery (journal-engine/src/lost-nodes). That of a restore is larger, unless the
- * original was itself restored within the last 72 minutes.
+ * The size of the gap after a recovery (journal-engine/src/lost-nodes). That of a restore is larger. Both are smaller if
+ * the original was itself restored within the last 72 minutes.
  */
 const GAP_OFFSETS = 2 ** 32;
 
