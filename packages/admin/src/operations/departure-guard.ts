@@ -48,9 +48,13 @@ export async function lockForStop(
 }
 
 /** Fails where withRemovalLock() would, and returns its warnings. */
-export async function previewRemoval(request: RemovalRequest, services: Services<'metadata'>): Promise<string[]> {
+export async function previewRemoval(
+  request: RemovalRequest,
+  services: Services<'metadata'>,
+  check: DepartureCheck = checkNodeRemoval,
+): Promise<string[]> {
   const { topology } = await probeCluster(request.nodeId, await clusterAccess(services));
-  const obstacle = checkNodeRemoval(topology, request.nodeId);
+  const obstacle = check(topology, request.nodeId);
   return assertSafe(obstacle?.needs === 'time' ? undefined : obstacle, request);
 }
 

@@ -11,7 +11,7 @@ import {
   updateMember as setMemberAddress,
 } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
-import { checkNodeRemoval, memberStateOf, quorumOf, readNodeRows } from '@robustmq/roles';
+import { checkMemberRemoval, memberStateOf, quorumOf, readNodeRows } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/common-fields.js';
 import { LeadershipTransfer, Member, MemberList } from '../api-schemas/index.js';
@@ -169,14 +169,14 @@ export const removeMember = defineOperation({
     return {
       message: `Node ${id} would be removed from the metadata members${stops}. It could rejoin only with a new id and a new data directory.`,
       wouldDelete: { members: 1 },
-      warnings: [...(await previewRemoval(request, context)), ...warnings],
+      warnings: [...(await previewRemoval(request, context, checkMemberRemoval)), ...warnings],
     };
   },
   run: async (request, context) => {
     const { nodeId: id } = request;
     const { warnings, keepsRunning } = await planRemoval(request, context);
     // Its replicas and clients stay, and planRemoval() has checked the quorum.
-    const check = keepsRunning ? () => undefined : checkNodeRemoval;
+    const check = keepsRunning ? () => undefined : checkMemberRemoval;
     const forced = await withRemovalLock(request, context, () => removeFromMembers(id, context), check);
     return {
       message: `Node ${id} is no longer a metadata member. ${keepsRunning ? 'It keeps its other roles.' : 'Its id cannot be reused.'}`,
@@ -203,7 +203,9 @@ async function planRemoval({ nodeId: id }: RemovalRequest, context: Context<'met
       `Node ${id} has the only replica of ${plural(journal.alone, 'shard')}. Those messages are unavailable until it runs again without the meta role: keep its data directory.`,
     );
   else if (journal !== undefined && journal.mode === 'serves')
-    warnings.push(`Node ${id} is still a journal node. To finish its removal, run \`nodes delete ${id}\`.`);
+    warnings.push(
+      `Node ${id} is still a journal node, and the others count on its disk. To finish its removal, run \`nodes delete ${id}\`.`,
+    );
   return { member, warnings, keepsRunning };
 }
 

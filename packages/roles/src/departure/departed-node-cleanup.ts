@@ -69,7 +69,7 @@ export class DepartedNodeCleanup {
   }
 
   /**
-   * Makes the journal continue without former members that have stopped. If the remaining nodes are too few for a
+   * Makes the journal continue without deleted members that have stopped. If the remaining nodes are too few for a
    * quorum, it would keep waiting for their disks. Errors: JournalError.
    */
   async excludeFromJournal(removedMembers: readonly number[]): Promise<void> {

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { reportedLinks } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
 import type { NodeRow } from '../node-table/node-rows.js';
-import { checkDecommission, checkNodeRemoval, checkStop, stopWarnings } from './departure-check.js';
+import { checkDecommission, checkMemberRemoval, checkNodeRemoval, checkStop, stopWarnings } from './departure-check.js';
 import { faultToleranceOf } from './fault-tolerance.js';
 import { FaultToleranceMonitor } from './fault-tolerance-monitor.js';
 import { withObservation } from './observed-topology.js';
@@ -136,7 +136,12 @@ it.each<[Shape, string]>([
   expect(zones.flatMap(({ zone, survivesLoss }) => (survivesLoss ? [] : zone)).join('')).toBe(expected);
 });
 
-const CHECKS = { stop: checkStop, removal: checkNodeRemoval, decommission: checkDecommission };
+const CHECKS = {
+  stop: checkStop,
+  removal: checkNodeRemoval,
+  'member removal': checkMemberRemoval,
+  decommission: checkDecommission,
+};
 
 it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['stop', {}, /^safe/],
@@ -174,6 +179,10 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['removal', { targetFactor: 1, open: '2', closed: '123' }, /^time: .*lowered to 1/],
   ['removal', { targetFactor: 1, down: '1' }, /^safe/],
   ['removal', { voters: '12' }, /^safe/],
+  ['member removal', { voters: '12' }, /^reconfiguration: .*cannot store.*`nodes delete 1` instead/],
+  ['member removal', { voters: '123', journal: '12', down: '1' }, /^safe/],
+  ['member removal', {}, /^safe/],
+  ['member removal', { open: '1' }, /^reconfiguration: .*set-replication-factor 3/],
   ['removal', { down: '1' }, /^safe/],
   ['removal', { down: '1', closed: '1' }, /^nodes: .*Start node 1/],
   ['removal', { voters: '12345', open: '123', down: '2' }, /^time: .*Start node 2/],

@@ -8,7 +8,7 @@ import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import {
   checkDataDirectory,
-  defaultReplicationFactor,
+  factorOfNewCluster,
   JOIN_FILE,
   type JoinRecord,
   joinRecordDamage,
@@ -189,7 +189,7 @@ async function missingJournalNodes(
   const { count } = await meta.range({ prefix: JOURNAL_KEYS.live });
   const defaultFactor = given.has('journal.replication_factor')
     ? 1
-    : defaultReplicationFactor(Object.keys(assignment.peers).length);
+    : factorOfNewCluster(Object.keys(assignment.peers).length);
   const needed = quorumOf(Math.max(journal.replication_factor, defaultFactor));
   if (count >= needed) return undefined;
   return `waiting for nodes that store the messages: ${count} of at least ${needed} are running. Start them with --roles journal; or, to keep fewer replicas, lower journal.replication_factor on all nodes`;

@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { markFormerBrokers } from './former-brokers.js';
-import { FormerVoters } from './former-voters.js';
 import { missingRoles } from './missing-roles.js';
 import { keyOf, type NodeValues } from './node-keys.js';
 import { departedMembers } from './node-rows.js';
@@ -85,26 +84,15 @@ it.each([
   expect((await row())?.bridges?.has('erp')).toBe(counts);
 });
 
-it('a removed member has departed, unless it has only given up its vote', async () => {
-  await Promise.all([join('journal'), put('expectation', 2, { roles: ['journal'] }), start(3, 'meta', 'journal')]);
-  expect(departedMembers(await readNodeRows(meta), [1, 2, 3, 4])).toEqual([3, 4]);
-});
-
-it('a stopped former voter is expected back, also by a restarted peer, until it is decommissioned', async () => {
-  const departed = async (voters = new FormerVoters(meta)) => {
-    const rows = await readNodeRows(meta);
-    await voters.update(rows, [1, 2]);
-    return voters.departed(rows, [1, 2]);
-  };
-  const running = new FormerVoters(meta);
-  await Promise.all([start(1, 'journal'), put('isInJournal', 1, {}), put('isInJournal', 2, {})]);
-  expect(await departed(running)).toEqual([2]);
-  await stop();
-  expect([await departed(running), await departed()]).toEqual([[2], [2]]);
-  await put('restart', 1, { roles: ['meta', 'journal'] }); // from its last safe stop as a voter
-  expect(await departed()).toEqual([2]);
-  await put('decommission', 1, { removed: true });
-  expect(await departed(running)).toEqual([1, 2]);
+it('only `nodes delete` gives up the disk of a removed member', async () => {
+  const departed = async () => departedMembers(await readNodeRows(meta), [1, 2, 3, 4, 5]);
+  for (const node of [1, 2, 3, 4, 5, 6]) await put('isInJournal', node, node > 3 ? { mode: 'drains' } : {});
+  await start(1, 'meta', 'journal');
+  await put('formerVoter', 2, {});
+  expect(await departed()).toEqual([]);
+  await put('decommission', 2, { removed: true });
+  for (const node of [3, 4, 6]) await put('decommission', node, {}); // node 3 has returned to service
+  expect(await departed()).toEqual([2, 4]);
 });
 
 it('a role is missing only on a running node on which the cluster counts for it', async () => {

@@ -87,11 +87,15 @@ export const activeIds = (rows: readonly NodeRow[]): number[] =>
 export const runningIds = (rows: readonly NodeRow[], role: NodeRecord['roles'][number]): number[] =>
   rows.flatMap(({ id, registration }) => (registration?.roles.includes(role) ? id : []));
 
-/** Returns the removed members that are not expected back. A node that has only given up its vote is still expected. */
+/**
+ * Returns the removed members whose disks are given up: those that `nodes delete` removes. One that has only lost its
+ * vote may return, so the other of two journal nodes must not acknowledge alone. The record of the removal may still be
+ * `begun`, because a member that removes itself cannot complete it.
+ */
 export const departedMembers = (rows: readonly NodeRow[], removed: readonly number[]): number[] =>
-  removed.filter((member) => {
-    const { roles, decommission } = rows.find(({ id }) => id === member) ?? {};
-    return roles?.includes('meta') !== false || decommission === 'removed';
+  rows.flatMap(({ id, decommission, journalMode }) => {
+    const isDeleted = decommission === 'removed' || (decommission === 'begun' && journalMode === 'drains');
+    return isDeleted && removed.includes(id) ? id : [];
   });
 
 /**

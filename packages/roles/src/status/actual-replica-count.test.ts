@@ -25,8 +25,9 @@ it('the voters decide the default factor of a new cluster, whatever the list, bu
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const factor = (voters: number, ...set: string[]) =>
     replicationFactorForNewShards(loadConfig({ set: ['join=meta', ...set] }), meta, async () => voters);
-  expect([await factor(2), await factor(3), await factor(5, 'journal.replication_factor=1')]).toEqual([1, 3, 1]);
+  expect(await Promise.all([1, 2, 3, 5].map((voters) => factor(voters)))).toEqual([1, 2, 3, 3]);
+  expect(await factor(5, 'journal.replication_factor=1')).toBe(1);
   const shard = { name: 's', uid: 1, epoch: 0, logStart: 0, config: { cleanup: 'keep' } };
   await meta.put(JOURNAL_KEYS.shard('s'), JSON.stringify(shard));
-  expect(await factor(3)).toBe(1);
+  expect([await factor(2, 'join=a,b'), await factor(3)]).toEqual([1, 1]);
 });

@@ -11,7 +11,7 @@ import {
   targetReplicaCount,
 } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
-import { defaultReplicationFactor, type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
+import { factorOfNewCluster, type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** `unknown` means that the metadata is unavailable. */
@@ -58,7 +58,7 @@ export async function replicationFactorForNewShards(
   const { replicationFactor } = await readReplicationPolicy(meta);
   if (replicationFactor !== undefined) return replicationFactor;
   const isNew = (await meta.range({ prefix: JOURNAL_KEYS.shards }, { limit: 1 })).count === 0;
-  if (isNew && configured === 1 && countVoters) return defaultReplicationFactor(await countVoters());
+  if (isNew && configured === 1 && countVoters) return factorOfNewCluster(await countVoters());
   return Math.max(configured, await highestReplicationFactor(meta));
 }
 

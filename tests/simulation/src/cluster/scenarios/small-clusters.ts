@@ -6,7 +6,7 @@ import { times } from '../cluster.js';
 import { type ClusterNode, DATA_PATH } from '../cluster-node.js';
 import { NOTICED_MS } from '../fault.js';
 import { form, heal } from '../healing.js';
-import { decommission, expectAdvice, untilReady } from '../operator.js';
+import { decommission, expectAdvice, insist, untilReady } from '../operator.js';
 import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
 
 const addBroker = ({ cluster }: Parts): ClusterNode =>
@@ -70,7 +70,7 @@ const deleteBroker =
     await traffic.finish();
   };
 
-/** A broker starts again with an empty disk. With one voter, the factor is 2, so its segments have no room for a third. */
+/** A broker starts again with an empty disk. With one voter, the factor is 2. */
 const replaceBroker =
   (voters: number): Scenario =>
   async (stage) => {
@@ -85,6 +85,40 @@ const replaceBroker =
     await traffic.finish();
   };
 
+/** A new broker takes the place of a lost one without a command. With one voter, the factor is 2. */
+const addThirdBroker =
+  (voters: number): Scenario =>
+  async (stage) => {
+    const [parts, one, other] = await formTwoBrokers(stage, voters, 'join');
+    const { cluster, traffic } = parts;
+    await traffic.start();
+    // A writer that survives only starts a new segment, so the lost broker must be one.
+    const [shard] = await one.list<{ writerNodeId?: number }>('journal shards');
+    const [lost, survivor] = shard?.writerNodeId === one.id ? [one, other] : [other, one];
+    await expectPause(stage, parts, survivor, async () => lost.hold('power cut'));
+    const third = addBroker(parts);
+    await untilReady(cluster, third);
+    await stage.serves(parts, [survivor, third]);
+    await traffic.finish();
+  };
+
+/** One of two storing voters dies and loses its vote. Its disk still counts, until the operator deletes the node. */
+const removeVoteOfLostNode: Scenario = async (stage) => {
+  const parts = stage.install({ nodes: [['meta'], ...times(2, 'meta', 'journal', 'broker')], ids: 'explicit' });
+  const { cluster, traffic } = parts;
+  const [survivor, lost] = [cluster.node(2), cluster.node(3)];
+  await form(cluster, 0);
+  await traffic.start();
+  await expectPause(stage, parts, survivor, async () => {
+    lost.hold('power cut');
+    await stage.run.pause(NOTICED_MS);
+    await insist(cluster, () => survivor, `members remove ${lost.id} --yes`);
+  });
+  await decommission(cluster, lost);
+  await stage.serves(parts);
+  await traffic.finish();
+};
+
 export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
   'one-of-two-brokers-is-killed': loseSurvivor('SIGKILL'),
   'one-of-two-brokers-is-stopped': loseSurvivor('SIGTERM'),
@@ -94,6 +128,20 @@ export const SMALL_CLUSTERS: Readonly<Record<string, Scenario>> = {
   'lost-broker-of-one-voter-is-deleted': deleteBroker(1, 'lost'),
   'one-of-two-brokers-is-replaced': replaceBroker(3),
   'broker-of-one-voter-is-replaced': replaceBroker(1),
+  'third-broker-replaces-a-lost-one': addThirdBroker(1),
+  'lost-one-of-two-brokers-loses-its-vote': removeVoteOfLostNode,
+
+  /** The first acknowledged message of a new cluster is on both disks. */
+  'two-voters-start-with-two-copies': async (stage) => {
+    const ids = stage.prng.pick(['join', 'explicit'] as const);
+    const { cluster } = stage.install({ nodes: times(2, 'meta', 'journal', 'broker'), ids });
+    await form(cluster, 0);
+    const lines = cluster.nodes.flatMap(({ server }) => server?.lines ?? []);
+    if (lines.some((line) => line.includes('the replication factor rises')))
+      stage.run.violate('it began with one copy');
+    const shards = await cluster.node(1).list<{ replicaNodeIds: number[] }>('journal shards');
+    if (shards.some(({ replicaNodeIds }) => replicaNodeIds.length < 2)) stage.run.violate('a shard has one copy');
+  },
 
   /** The first broker stores messages alone. After two more have joined, it is not needed for them. */
   'one-broker-grows-to-three': async (stage) => {
