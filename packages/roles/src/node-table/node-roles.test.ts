@@ -88,7 +88,7 @@ it('only `nodes delete` gives up the disk of a removed member', async () => {
   const departed = async () => departedMembers(await readNodeRows(meta), [1, 2, 3, 4, 5]);
   for (const node of [1, 2, 3, 4, 5, 6]) await put('isInJournal', node, node > 3 ? { mode: 'drains' } : {});
   await start(1, 'meta', 'journal');
-  await put('formerVoter', 2, {});
+  await meta.put(keyOf('formerVoter', 2), '{}'); // from 0.15.0
   expect(await departed()).toEqual([]);
   await put('decommission', 2, { removed: true });
   for (const node of [3, 4, 6]) await put('decommission', node, {}); // node 3 has returned to service
