@@ -146,3 +146,24 @@ describe.each([4, 5] as const)('On a full disk, a consumer of version %i that al
     expect(consumer.isOpen).toBe(false);
   });
 });
+
+it('On a full disk, a member returns to a group with a backlog in memory, which is stored once there is space', async () => {
+  await using test = await TestBroker.start();
+  const stalled = await test.connect({ keepAlive: 0, properties: { receiveMaximum: 1 } });
+  await stalled.subscribe('$share/g/jobs', { qos: 1 });
+  for (const payload of ['1', '2', '3']) await test.broker.publish({ topicName: 'jobs', payload, qos: 1 });
+  test.failAppends('DISK_FULL');
+  const member = await test.connect({
+    ...persistent('member'),
+    properties: { sessionExpiryInterval: 3600, receiveMaximum: 1 },
+  });
+  const { reasonCodes } = await member.subscribe('$share/g/jobs', { qos: 1 });
+  await test.idle();
+  test.failAppends(undefined);
+  expect([reasonCodes, payloadsOf(member)]).toEqual([[1], ['2']]);
+  await test.advance('10s');
+  await test.kill();
+  const resumed = await test.connect(persistent('member'));
+  await test.advance('1s');
+  expect(payloadsOf(resumed)).toEqual(expect.arrayContaining(['2', '3']));
+});

@@ -15,6 +15,7 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type AppendRecord, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { filterInKey } from '../../cluster/exclusive-subscription-locks.js';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
+import { refusalOf } from '../../storage/log/storage-reason-code.js';
 import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
 import type { DataLossReporter } from '../../storage/losses/data-loss-reporter.js';
 import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
@@ -86,6 +87,16 @@ export class MemoryBacklogStore {
   /** Stores what the group holds in memory, and deletes what it has settled since. Errors: StorageError. */
   save(backlog: ShareBacklog): Promise<void> {
     return this.#replace(backlog.name, backlog.unloggedMessages());
+  }
+
+  /**
+   * Like save(), but a full disk leaves the messages in memory for saveAll(). They were acknowledged unstored, and refusing
+   * a member for them would only keep it from consuming.
+   */
+  saveUnlessFull(backlog: ShareBacklog): Promise<void> {
+    return this.save(backlog).catch((error: unknown) => {
+      if (refusalOf(error).resend !== 'with space') throw error;
+    });
   }
 
   /** Errors: StorageError. */
