@@ -103,11 +103,18 @@ function snapshotAtEachInterval(): void {
   });
 }
 
-/** The coordinator gets no more frames of this type from the broker. */
-function dropFrames({ cluster: facade }: Life, dropped: number): void {
+/** The coordinator gets no more frames of this type from the broker. Returns a function that sends them after all. */
+function dropFrames({ cluster: facade }: Life, dropped: number): () => void {
   const peer = facade.peerOf(on(0).cluster.epoch) as PeerConnection;
   const send = peer.send.bind(peer);
-  jest.spyOn(peer, 'send').mockImplementation((type, ...rest) => void (type === dropped || send(type, ...rest)));
+  const spy = jest
+    .spyOn(peer, 'send')
+    .mockImplementation((type, ...rest) => void (type === dropped || send(type, ...rest)));
+  return () => {
+    const frames = spy.mock.calls.filter(([type]) => type === dropped);
+    spy.mockRestore();
+    for (const frame of frames) send(...frame);
+  };
 }
 
 async function crash(...numbers: number[]): Promise<void> {
@@ -208,14 +215,18 @@ it.each(['coordinator', 'delegate'])('delegated shards repeat nothing after a cr
   expect(member.payloads).toEqual([...payloads, 'z']);
 });
 
-it('a last member that moves during a write of the session log gets the message once', async () => {
+it('a group that is empty while its member moves does not repeat an unconfirmed message', async () => {
   await start(3);
   const member = new Member('member');
   await member.join(on(2));
-  const release = holdSessionLog(on(2));
+  dropFrames(on(2), FrameType.assignmentOutcome);
   await publish(['moved']);
+  const report = dropFrames(on(1), FrameType.member);
   await member.connect(on(1));
-  release();
+  const { cluster: reporting } = on(1);
+  jest.spyOn(on(0).cluster, 'unreachable', 'get').mockReturnValue([reporting.node]); // so the cursor is kept
+  await wait(30); // the old broker stops waiting for the outcome
+  report();
   await wait(3);
   expect(member.payloads).toEqual(['moved']);
 });

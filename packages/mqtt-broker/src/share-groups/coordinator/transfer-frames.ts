@@ -14,7 +14,7 @@ export interface TransferQuestion {
   readonly stopped: readonly number[];
 }
 
-export type TransferFrame =
+type TransferFrame =
   | TransferQuestion
   | { readonly is: 'answer'; readonly id: number; readonly entries: readonly GroupTransfers[] };
 
