@@ -80,7 +80,7 @@ it('nodes join and replace others while the metadata leader is a node that joine
   expect((await meta.range({ prefix: 'history/' })).count).toBe(16);
 }, 300_000);
 
-it('three nodes shrink to one without a drain, and every message is acknowledged', async () => {
+it('three nodes shrink to one, and every message is acknowledged', async () => {
   const all = [1, 2, 3];
   const [first] = await Promise.all(all.map((node) => start(node, all).ready()));
   const url = `mqtt://${first?.mqtt}`;
@@ -99,14 +99,13 @@ it('three nodes shrink to one without a drain, and every message is acknowledged
   await running.get(3)?.end();
   await etcdctl(1, 'member', 'remove', '3');
   await publish('of two');
-  await etcdctl(1, 'member', 'remove', '2');
+  // Only `nodes delete` gives up a disk, so that node 1 may acknowledge alone.
+  const typed = ['--data-path', join(directory, '1')];
+  for (const node of ['3', '2'])
+    expect(await runCommand(['nodes', 'delete', node, '--yes', ...typed])).toMatchObject({ code: 0 });
   await running.get(2)?.exited; // it ends by itself
   await publish('alone');
   expect(await until((got) => got.length === sent.length)).toEqual(sent);
-
-  const typed = ['--data-path', join(directory, '1')];
-  for (const node of ['2', '3'])
-    expect(await runCommand(['nodes', 'delete', node, '--yes', ...typed])).toMatchObject({ code: 0 });
   expect((await runCommand(['journal', 'nodes', ...typed])).stdout).toMatch(/^node 1 is active: .*\n$/);
 }, 300_000);
 
