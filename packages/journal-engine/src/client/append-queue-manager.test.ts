@@ -101,3 +101,32 @@ it('an append that makes progress is neither stalled nor timed out, until the pr
   await clock.advanceAndSettle(8_000);
   expect(await refused).toBe('UNAVAILABLE');
 });
+
+it('expires the appends of a shard on request, but only once it is stalled', async () => {
+  const clock = new ManualClock();
+  const unreachable = { node: 1, isUp: false, want: () => {}, withdraw: () => {} } as unknown as AppendConnection;
+  const queues = new AppendQueueManager(
+    { appendTimeoutMs: 300_000, pendingBytesMax: 1e6 },
+    {
+      clock,
+      prng: createPrng('queues'),
+      logger: nullLogger,
+      findWriter: async () => unreachable,
+      forgetWriter: () => {},
+      hasMoved: async () => false,
+      onEnd: () => {},
+    },
+  );
+  const shard = parseShardId('a');
+  const append = (id: string) =>
+    queues.append(shard, [{ payload: Buffer.from(id) }], { producer: { id, epoch: 0, sequence: 0 } }).catch(String);
+  const first = append('first');
+  await clock.advanceAndSettle(2_000);
+  queues.expireIfStalled(shard);
+  expect(queues.pendingBytes).toBeGreaterThan(0);
+  await clock.advanceAndSettle(1_000);
+  const newest = append('newest');
+  queues.expireIfStalled(shard);
+  const timedOut = expect.stringContaining('an append to shard a timed out after 3000 ms');
+  expect([await first, await newest, queues.pendingBytes]).toEqual([timedOut, timedOut, 0]);
+});

@@ -297,7 +297,7 @@ export class AppendQueue {
     }
   }
 
-  /** Fails the appends that have been pending for longer than `appendTimeoutMs`, unless they make progress. */
+  /** Fails the appends that have been pending for longer than `appendTimeoutMs`, unless they make progress. 0 fails all. */
   expire(appendTimeoutMs: number, { ignoresProgress = false } = {}): void {
     const cutoffMs = this.#deps.clock.now() - appendTimeoutMs;
     const oldest = this.#sent[0] ?? this.#waiting[0];
@@ -310,7 +310,7 @@ export class AppendQueue {
     const expired = [...this.#takeSent(), ...this.#waiting.filter(isExpired)];
     this.#waiting = this.#waiting.filter((group) => !isExpired(group));
     this.#startEpoch();
-    for (const group of expired) this.#timeOut(group, appendTimeoutMs);
+    for (const group of expired) this.#timeOut(group, appendTimeoutMs || Math.round(cutoffMs - oldest.createdMs));
     this.pump();
     this.#notifyIdle();
   }

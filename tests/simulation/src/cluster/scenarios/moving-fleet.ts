@@ -10,6 +10,7 @@ import { at } from '@robustmq/stdx/at';
 import type { ToldClient } from '../../brokers/told-client.js';
 import type { Release } from '../../simulator.mjs';
 import type { ClusterNode } from '../cluster-node.js';
+import { NOTICED_MS } from '../fault.js';
 import { cut } from '../faults.js';
 import { form, heal } from '../healing.js';
 import { type LoweredBound, withLoweredBounds } from './lowered-bounds.js';
@@ -181,6 +182,9 @@ async function moveDuringStalls(stage: Stage): Promise<void> {
   }
 }
 
+/** These devices with a will leave when the appends of the others have been sent, so that theirs wait unsent. */
+const LATER = [4, 5];
+
 /** A broker keeps its metadata and its peers, but none of its appends or cursor commits gets a response. */
 async function leaveNodeWithoutStorage(stage: Stage): Promise<void> {
   const { run } = stage;
@@ -202,10 +206,11 @@ async function leaveNodeWithoutStorage(stage: Stage): Promise<void> {
     if (number >= 4) await first.subscribe('commands', 1);
     return async () => {
       if (!hasWill) void first.publish({ ...offline, qos: 1, retain: true });
-      await run.pause(50);
+      await run.pause(LATER.includes(number) ? NOTICED_MS : 50);
       first.leave();
       let refusedAtMs: number | undefined;
-      while ((await traffic.connect(next, session, CONNACK_MS_MAX)) === undefined) {
+      let moved = await traffic.connect(next, session, CONNACK_MS_MAX);
+      for (; moved === undefined; moved = await traffic.connect(next, session, CONNACK_MS_MAX)) {
         refusedAtMs ??= run.nowMs;
         assert(
           run.nowMs - refusedAtMs <= 60_000,
@@ -216,6 +221,7 @@ async function leaveNodeWithoutStorage(stage: Stage): Promise<void> {
       }
       assert(refusedAtMs !== undefined, 'a client with pending writes is refused', clientId);
       run.tell(clientId, `is admitted ${Math.round(run.nowMs - refusedAtMs)} ms after its first refusal`);
+      await moved.publish({ topic: offline.topic, payload: `${clientId} is online`, qos: 1, retain: true });
     };
   };
   const moves = await Promise.all(Array.from({ length: 8 }, (_, number) => prepare(number)));
@@ -224,8 +230,16 @@ async function leaveNodeWithoutStorage(stage: Stage): Promise<void> {
 
   run.tell(old.name, 'loses its storage');
   const ends = [old.machine.address, journal.machine.address];
-  cut(cluster, (from, to) => ends.includes(from) && ends.includes(to));
+  const repair = cut(cluster, (from, to) => ends.includes(from) && ends.includes(to));
   await Promise.all(moves.map((move) => move()));
+  repair();
+  await run.pause(NOTICED_MS);
+  const reader = await stage.connect(parts, next, 'reader');
+  await reader.subscribe('state/#', 1);
+  const isOnline = ({ got }: ToldClient, number: number) =>
+    got.findLast((payload) => payload.startsWith(`device ${number} is `))?.endsWith('online');
+  const areOnline = () => LATER.every((number) => isOnline(backend, number) && isOnline(reader, number));
+  await run.expect('no unsent will follows a newer message, or replaces its retained value', areOnline, 2_000);
 }
 
 function connect({ traffic }: Parts, node: ClusterNode, clientId: string): Promise<ToldClient | undefined> {

@@ -509,6 +509,10 @@ export class RetainedStore {
     return this.#shard.isBusy ? this.settled() : undefined;
   }
 
+  expireStalledWrites(): void {
+    this.#deps.storage.expireStalledAppends(this.#shard.id);
+  }
+
   /** The offset after this broker's last write. */
   get writtenTo(): number {
     return this.#shard.end;
