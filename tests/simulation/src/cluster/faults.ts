@@ -18,8 +18,6 @@ const HOUR_MS = 3_600_000;
 const SLOW_LOOKUP_MS = 5_000;
 /** How much later than its clients the peers of a resumed machine are heard, as during TCP's backoff. */
 const BACKOFF_MS = 100;
-/** A longer pause with stopped clocks can lose messages (docs/guarantees.md). */
-const STOPPED_CLOCKS_MS_MAX = 7_000;
 
 const always = () => true;
 /** The cluster forgets a broker that stores nothing. */
@@ -98,7 +96,7 @@ export const FAULTS = {
   pause: { kind: 'outage', isReported: storesData, begin: ({ node, ms }) => void node.server?.pause(ms) },
   'pause with stopped clocks': {
     kind: 'failure',
-    begin: (site) => pauseMachine({ ...site, ms: Math.min(site.ms, STOPPED_CLOCKS_MS_MAX) }, 'stopped'),
+    begin: (site) => pauseMachine(site, 'stopped'),
   },
   'power cut during startup': {
     kind: 'failure',

@@ -1,5 +1,6 @@
 // How long clients wait after a machine has failed silently, and which pauses are harmless.
 
+import { isFailure } from '@robustmq/mqtt-broker/client/internal';
 import { at } from '@robustmq/stdx/at';
 import type { ToldClient } from '../../brokers/told-client.js';
 import { pauseMachine } from '../faults.js';
@@ -80,6 +81,30 @@ export const MACHINE_FAILURE: Readonly<Record<string, Scenario>> = {
 
   'short-pause': harmlessPause('running'),
   'short-pause-with-stopped-clocks': harmlessPause('stopped'),
+
+  /** The resumed node believes that its lease is valid, and that the topic has no subscriber. */
+  'long-pause-with-stopped-clocks': async (stage) => {
+    const { run } = stage;
+    const parts = stage.install();
+    const { cluster } = parts;
+    await form(cluster);
+    const node = stage.prng.pick(cluster.nodes);
+    const publisher = await stage.connect(parts, node, 'publisher');
+    run.tell(node.name, 'is paused, with stopped clocks');
+    const correctClock = pauseMachine({ cluster, node, ms: 30_000 }, 'stopped');
+    const subscriber = await stage.connect(parts, at(cluster.othersThan(node), 0), 'subscriber', DAY_SECONDS);
+    await subscriber.subscribe('orders', 1);
+    const acknowledged: string[] = [];
+    for (const payload of numbered('order'))
+      void publisher.publish({ topic: 'orders', payload, qos: 1 }).then((reason) => {
+        if (!isFailure(reason)) acknowledged.push(payload);
+      });
+    await run.expect('the resumed node closes its connections', () => !publisher.isOpen, WAIT_MS_MAX);
+    correctClock();
+    await heal(cluster);
+    const hasAll = () => acknowledged.every((payload) => subscriber.got.includes(payload));
+    await run.expect('each message that is acknowledged after the SUBACK arrives', hasAll, 5_000);
+  },
 
   'clean-publisher-leaves-a-paused-node': async (stage) => {
     const { run } = stage;
