@@ -94,8 +94,9 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     const links = ['meta-only', 'robust-server', 'broker-only'] as const;
     await using cluster = await ServingTogether.prepare([1, 2, 3]);
     for (const name of links) await symlink(launcher, join(scratch, name));
+    const set = { 'journal.replication_factor': '1' }; // only one of the two voters stores messages
     await Promise.all(
-      links.map((app, index) => cluster.run(index + 1, {}, { app, launcher: join(scratch, app), env, peers: [1, 2] })),
+      links.map((app, index) => cluster.run(index + 1, set, { app, launcher: join(scratch, app), env, peers: [1, 2] })),
     );
     for (const [index, name] of links.entries())
       expect(cluster.serverOf(index + 1).transcript()).toMatch(new RegExp(`${name} \\S+ starts node`));
