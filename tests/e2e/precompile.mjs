@@ -39,7 +39,8 @@ async function runCluster() {
   // Without a home directory, the launcher enables no cache of its own.
   const env = { HOME: '', ROBUSTMQ_NODE_OPTIONS: `--expose-internals --import=${import.meta.url}` };
   const grpc = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`, '127.0.0.1:0'];
-  const shared = { 'meta.peers.1': grpc[0], 'meta.peers.2': grpc[1] };
+  // Only one of the two voters stores messages.
+  const shared = { 'meta.peers.1': grpc[0], 'meta.peers.2': grpc[1], 'journal.replication_factor': '1' };
   const servers = ['meta-only', 'robust-server', 'broker-only'].map(
     (app, index) => new ServerProcess({ app, env, set: { ...shared, node_id: index + 1, 'grpc.bind': grpc[index] } }),
   );
