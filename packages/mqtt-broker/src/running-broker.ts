@@ -26,7 +26,6 @@ import { WorkerHost } from './api/workers/worker-host.js';
 import { WorkerSet } from './api/workers/worker-set.js';
 import type { QueueWorker, WorkContext, WorkHandler, WorkOptions } from './api/workers/worker-types.js';
 import type { Broker, ListenerAddress } from './broker.js';
-import type { Feature } from './cluster/broker-list.js';
 import type { DryRunRequest, DryRunResult } from './connection/authorization-dry-run.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
 import { excludeOnChange } from './connection/disconnect-revoked-clients.js';
@@ -248,11 +247,6 @@ export class RunningBroker implements Broker {
 
   get cluster(): BrokerClusterStatus | undefined {
     return this.#engine.cluster;
-  }
-
-  /** The nodes of the brokers whose version lacks the feature. */
-  nodesWithout(feature: Feature): number[] {
-    return this.#engine.nodesWithout(feature);
   }
 
   /** The number of connections with input deferred to a later event-loop iteration. */

@@ -167,7 +167,8 @@ export class QueueReconciler {
         topicMatches(previous.filter, message.topicName);
       // What the new filter has passed or settled returns only if the old one still has it.
       const passed = new AckedOffsetTracker(backlog.settledOffsets());
-      const [isDeleted, wasDeleted] = [this.deletedFrom(queue), this.deletedFrom(previous)];
+      const isDeleted = this.deletedFrom(queue);
+      const wasDeleted = this.deletedFrom(previous);
       return {
         cursors: backlog.cursors().map((offset, shard) => Math.min(offset, from[shard] ?? offset)),
         unlogged: [...kept, ...backlog.unloggedMessages().filter((message) => !isCopy(message))],
