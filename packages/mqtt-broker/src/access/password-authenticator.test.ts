@@ -240,4 +240,15 @@ describe('Identical logins', () => {
     await Promise.all([login('left', { isAbandoned: () => true }), login('stays'), login('wrong', wrong)]);
     expect(ended).toEqual(expect.arrayContaining(['stays accepted', 'wrong refused']));
   });
+
+  it('share no check after a guess was turned away, because further guesses would cost no hash', async () => {
+    const queue = new LoginQueue(systemClock);
+    const users = new PasswordAuthenticator([configuredUsers({ ann: await hashPassword('secret') })], queue);
+    const login = (password: string) => users.authenticate(credentials('ann', password));
+    const waiting = login('secret');
+    jest.spyOn(queue, 'isFull', 'get').mockReturnValue(true);
+    expect(await login('wrong')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    expect(await login('secret')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    expect(await waiting).toMatchObject({ kind: 'accepted' });
+  });
 });
