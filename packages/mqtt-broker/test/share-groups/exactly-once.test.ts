@@ -182,6 +182,25 @@ it('the node of a member crashes before it confirms: the group repeats only what
   expect([first.payloads, second.payloads]).toEqual([['logged'], ['unlogged']]);
 });
 
+it.each([
+  ['was not logged', holdSessionLog],
+  ['was logged', (life: Life) => dropFrames(life, FrameType.assignmentOutcome)],
+])('a member that returns gets no later message before one in doubt that %s', async (_, stall) => {
+  await start(3);
+  const member = new Member('member');
+  await member.join(on(2));
+  stall(on(2));
+  await publish(['first'], on(0));
+  const answer = dropFrames(on(1), FrameType.transfers);
+  cluster.kill(on(2));
+  await member.connect(on(0));
+  await publish(['second'], on(0));
+  await wait(1);
+  answer();
+  await wait(1);
+  expect(member.received.map(({ payload }) => payload)).toEqual(['first', 'second']);
+});
+
 it('the next coordinator waits for a write in progress, and a member drops what still waited', async () => {
   await start(3);
   const [first, second] = [new Member('first'), new Member('second')];

@@ -149,6 +149,8 @@ export interface AssignmentSource {
   readonly group: string;
   /** Returns whether its dispatcher has been replaced. The successor assigns the message again, so it must not be sent. */
   isRevoked(): boolean;
+  /** The client's broker has stopped with this assignment, or its outcome is known again. Only on the dispatching broker. */
+  setInDoubt?(clientId: string, isInDoubt: boolean): void;
 }
 
 /**

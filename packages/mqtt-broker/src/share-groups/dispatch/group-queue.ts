@@ -223,6 +223,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   readonly #acquiredByMember = new WeakMap<GroupMember, number>();
   /** The sum of `#acquiredByMember`, including members that have left. */
   #acquiredTotal = 0;
+  /** The clients whose broker has stopped with acquired messages that may yet return. No later message may pass those. */
+  #inDoubt: Set<string> | undefined;
   /** The `delayed` messages. */
   readonly #schedule: RetrySchedule;
   /** Those of them that keep their payload, because they cannot be read again. */
@@ -253,7 +255,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** Once set, nothing is queued. Unsettled messages stay assigned, so the final cursor does not pass them. */
   #isClosed = false;
   readonly #canTake = (member: GroupMember): boolean =>
-    !this.#isAtInflightMax(member) && !this.#isWorkerOnDelegate(member) && this.#deps.inboxes.canTake(member);
+    !this.#mustAwaitOutcomes(member) && !this.#isWorkerOnDelegate(member) && this.#deps.inboxes.canTake(member);
 
   constructor(source: QueueSource, deps: GroupQueueDeps, node: NodeQueueState) {
     this.#source = source;
@@ -479,7 +481,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return this.#source.group.members.some(({ session }) => this.#canTake(session));
   }
 
-  #isAtInflightMax(member: GroupMember): boolean {
+  #mustAwaitOutcomes(member: GroupMember): boolean {
+    if (this.#inDoubt?.has(member.clientId)) return true;
     const limit = this.#policy?.inflightMax;
     if (limit === undefined) return false;
     return (this.#acquiredByMember.get(member) ?? 0) >= Math.min(limit, member.worker?.concurrency ?? limit);
@@ -564,7 +567,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const { session } = member;
     const isAcknowledged = item.message.qos > 0 && member.qos > 0;
     const usesCrashGuard = isAcknowledged && session.worker !== undefined;
-    if (usesCrashGuard ? !this.#canTake(session) : isAcknowledged && this.#isAtInflightMax(session)) return 'refused';
+    if (usesCrashGuard ? !this.#canTake(session) : isAcknowledged && this.#mustAwaitOutcomes(session)) return 'refused';
     this.#move(item, 'acquired', session); // first, because the offer may settle it
     if (!usesCrashGuard || this.#deps.crashGuard.admit(item, this) === 'now')
       return this.#deliver(item, member, isBurst);
@@ -609,7 +612,15 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** The member's QoS 1 messages get it too, so that a revocation cannot let them pass its QoS 2 messages. */
   #sourceIfNamed(): AssignmentSource | undefined {
     if (!this.#deps.namesHandshakes()) return undefined;
-    this.#asSource ??= { group: groupKey(this.#source.name), isRevoked: () => this.#isClosed };
+    this.#asSource ??= {
+      group: groupKey(this.#source.name),
+      isRevoked: () => this.#isClosed,
+      setInDoubt: (clientId, isInDoubt) => {
+        this.#inDoubt ??= new Set();
+        if (isInDoubt) this.#inDoubt.add(clientId);
+        else if (this.#inDoubt.delete(clientId)) this.#wakeSoon();
+      },
+    };
     return this.#asSource;
   }
 
@@ -1155,7 +1166,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       isScheduleFull: this.#isScheduleFull,
       members: this.#source.group.members.map(({ session }) => session),
       inflightMax: this.#policy?.inflightMax,
-      isAtInflightMax: (member) => this.#isAtInflightMax(member),
+      isAtInflightMax: (member) => this.#mustAwaitOutcomes(member),
     });
   }
 }
