@@ -138,6 +138,19 @@ describe.each([4, 5] as const)('On a full disk, a consumer of version %i that al
     expect(consumer.isOpen).toBe(true);
   });
 
+  it('is closed at once if it has no backlog', async () => {
+    await using test = await TestBroker.start();
+    await subscribeOffline(test);
+    const consumer = test.open({ version });
+    await consumer.connect(persistent('subscriber'));
+    await test.idle();
+    test.failAppends('DISK_FULL');
+    consumer.publish({ topicName: 'stored/result', payload: 'refused', qos: 1 });
+    await test.advance('100ms');
+    test.failAppends(undefined);
+    expect(consumer.isOpen).toBe(false);
+  });
+
   it('is closed after 30 seconds if it acknowledges nothing', async () => {
     await using test = await TestBroker.start();
     const consumer = await resumeWithBacklog(test);
