@@ -269,6 +269,18 @@ describe('While the buffer for a silent broker fills', () => {
     expect(labels(reader).toSorted()).toEqual(devices.map((_, index) => `${index + 1}`).toSorted());
   });
 
+  it('a will reaches the other subscribers although messages are refused', async () => {
+    const near = await subscriber(b, 't');
+    const device = await cluster.connect(a, { clientId: 'device', will: { ...will('gone'), topicName: 't' } });
+    const publisher = await cluster.connect(a, { clientId: 'p' });
+    await silence();
+    while (sent < 20) send(publisher);
+    await expect(a.engine.publish(local('t'))).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' });
+    await cluster.during(device.drop());
+    await cluster.pass(50);
+    expect(near.payloads.at(-1)).toBe('gone');
+  });
+
   it('the pause ends within half the keep alive', async () => {
     const publisher = await cluster.connect(a, { clientId: 'p', keepAliveSeconds: 16 });
     await silence();
