@@ -413,7 +413,7 @@ describe('The authorizer', () => {
     expect(topics).toEqual(['yes/1', 'yes/2', 'yes/3']);
   });
 
-  it('leaves the message unacknowledged when it throws, rejects or times out', async () => {
+  it('leaves the message unacknowledged when it throws, rejects or times out [alone: acks are immediate]', async () => {
     const answers: Record<string, () => 'allow' | Promise<'allow'>> = {
       throws: () => {
         throw new TypeError('bug');

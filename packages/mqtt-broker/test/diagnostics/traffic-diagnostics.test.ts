@@ -207,7 +207,7 @@ describe('clients', () => {
   });
 });
 
-it('publisher latency is timed for stored messages, and only counted for the rest', async () => {
+it('publisher latency is timed for stored messages, and only counted for the rest [alone: acks are immediate]', async () => {
   await using server = await TestBroker.start();
   const sensor = await server.connect();
   for (const qos of [0, 1, 2] as const) sensor.publish({ topicName: 'a', payload: 'x', qos });

@@ -305,7 +305,7 @@ describe('A refusal', () => {
   });
 });
 
-it('A client that pings does not time out while a hook is pending', async () => {
+it('A client that pings does not time out while a hook is pending [alone: acks are immediate]', async () => {
   let answer: (verdict: 'allow') => void = () => {};
   const onPublish = () =>
     new Promise<'allow'>((resolve) => {

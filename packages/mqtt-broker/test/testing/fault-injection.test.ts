@@ -24,7 +24,7 @@ describe('A packet fault', () => {
     expect(await again.receive('publish')).toMatchObject({ dup: true, packetId: first.packetId });
   });
 
-  it('duplicates a QoS 2 PUBLISH: subscribers get it once', async () => {
+  it('duplicates a QoS 2 PUBLISH: subscribers get it once [alone: acks are immediate]', async () => {
     await using broker = await start();
     const watcher = await broker.connect();
     await watcher.subscribe('t', { qos: 2 });
