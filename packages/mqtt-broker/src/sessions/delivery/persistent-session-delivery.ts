@@ -1040,6 +1040,15 @@ export class PersistentSessionDelivery
     return false;
   }
 
+  /** Returns the QoS 2 messages of share groups whose handshake is not in the session log yet. */
+  unloggedTransfers(): { readonly group: string; readonly at: StoredAt }[] {
+    return [...(this.#sendState?.inflight.values() ?? [])].flatMap((entry) => {
+      if (entry.kind !== 'group' || entry.qos !== 2 || entry.stage !== 'unsent' || entry.at === undefined) return [];
+      const group = entry.assignment?.source?.group;
+      return group === undefined ? [] : [{ group, at: entry.at }];
+    });
+  }
+
   /** Only the messages of a larger window, before the setting was lowered, can exceed the limit. */
   get canSaveInflight(): boolean {
     return this.inflight <= rangeSizeFor(this.#deps.options.inflightMax);
