@@ -1,7 +1,6 @@
 // The order of a stream's messages, while the brokers learn of an append or a change at different times.
 
 import { configurationOf } from '../configuration.js';
-import { form } from '../healing.js';
 import { shapeLinks } from '../slow-links.js';
 import { type Scenario, WAIT_MS_MAX } from './stage.js';
 
