@@ -14,6 +14,7 @@ import { writeBatches } from './test-batches.mjs';
 const CHECKS = [
   'pnpm typecheck',
   'pnpm lint',
+  'node tools/tidy/rejections/check.mjs',
   'pnpm knip',
   'pnpm gen:check',
   'buf lint proto',

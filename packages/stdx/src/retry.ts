@@ -44,6 +44,7 @@ export async function retryUntilAborted<Result>(
     return await retry(attempt, { ...options, isRetryable: () => true });
   } catch (error) {
     if (options.signal.aborted) return undefined;
+    // Every failure of an attempt is retried, so this never rejects unless a callback has a bug.
     throw error;
   }
 }

@@ -232,6 +232,7 @@ export class PostgresSink implements Sink {
   }
 
   async #withClient<T>(signal: AbortSignal, act: (client: Client) => Promise<T>): Promise<T> {
+    // The promise of end() never rejects: pg resolves it when the socket has closed.
     const end = (): void => void this.#client?.end();
     try {
       const client = await this.#connected();

@@ -3,6 +3,7 @@ import type { WatchBatch } from './meta-client-interface.js';
 export interface ResumableWatch extends AsyncIterableIterator<WatchBatch> {
   /** The first revision that next() has not returned. Undefined until the start of the watch is known. */
   readonly resumeRevision: number | undefined;
+  /** Never rejects: it only marks the watch as ended. */
   return(): Promise<IteratorResult<WatchBatch, undefined>>;
 }
 

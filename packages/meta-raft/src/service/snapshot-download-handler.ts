@@ -44,6 +44,7 @@ export async function serveSnapshot(
   } catch (error) {
     call.emit('error', toRpcFailure(error));
   } finally {
+    // A release only frees a view of LevelDB, and never rejects.
     for (const release of releases) await release();
   }
 }

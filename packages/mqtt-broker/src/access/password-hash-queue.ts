@@ -56,6 +56,7 @@ function startNext(): void {
   rotation.delete(jobs);
   if (jobs.length > 0) rotation.add(jobs);
   running++;
+  // A job never rejects: it passes its failure to the caller of run().
   void job().then(() => {
     running--;
     startNext();

@@ -14,7 +14,7 @@ export type BarrierOutcome = 'all' | 'some';
 export type BarrierResult = number | BarrierOutcome;
 
 export interface RetainedWrites {
-  /** Resolves when the pending writes are stored. Returns undefined if none is pending. */
+  /** Resolves when the pending writes are stored or have failed, and never rejects. Undefined if none is pending. */
   pendingWrites(): Promise<void> | undefined;
   readonly writtenTo: number;
 }

@@ -16,6 +16,7 @@ export interface HolderAddress {
   readonly process: string;
 }
 
+/** Never rejects: the failure of a probe is its result. */
 export type ProbeHolder = (holder: HolderAddress) => Promise<PeerState>;
 
 export class ActiveBrokerMonitor {

@@ -31,6 +31,7 @@ export function guarded<Args extends unknown[], Result>(
   return (...args) => {
     try {
       const result = listener(...args);
+      // report() never rejects, except for a violated invariant.
       if (result instanceof Promise) result.catch(report);
       return result;
     } catch (error) {

@@ -6,8 +6,11 @@ import type { ShardId } from './record.js';
 /** Ends a subscription. Without an error, the end is normal. */
 type End = (error?: StorageError) => void;
 
-/** Starts to emit values, and returns a function that stops. `emit` resolves once the consumer wants the next one. */
-export type Source<Value> = (emit: (value: Value) => Promise<void>, fail: End) => () => void;
+/** Resolves once the consumer wants the next value, and never rejects. */
+type Emit<Value> = (value: Value) => Promise<void>;
+
+/** Starts to emit values, and returns a function that stops. */
+export type Source<Value> = (emit: Emit<Value>, fail: End) => () => void;
 
 export class Subscriptions {
   readonly #active = new Map<End, ShardId>();

@@ -90,6 +90,7 @@ function listenerOf(
     close: async () => {
       credentials.close();
       // Unlike TCP connections, QUIC connections use the listening socket and cannot outlive it.
+      // Only a shutdown closes a QUIC listener, and it awaits that, so this never rejects unhandled.
       await server.stop({ force: true });
     },
   };

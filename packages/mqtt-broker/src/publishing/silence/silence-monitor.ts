@@ -131,6 +131,7 @@ export class SilenceMonitor {
     nextSecond();
     if (this.isLoaded) this.#poll(now);
     if (this.isLoaded && this.#ticks >= this.#due.sweep) this.#sweep(now);
+    // #save() handles and retries its own failure, so this never rejects unhandled.
     if ((!this.isLoaded || table.isChanged) && this.#ticks >= this.#due.save) void this.#save();
   }
 

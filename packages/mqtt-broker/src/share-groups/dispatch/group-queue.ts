@@ -144,6 +144,7 @@ interface QueueSource {
   readonly isDelegate: boolean;
   /** Takes an assigned job for the coordinator. Returns false if the job must stay. */
   readonly returnJob: ((shard: number, job: ReturnedJob) => boolean) | undefined;
+  /** Never rejects: a read that fails gives `failed`. */
   reread(at: StoredAt): Promise<Reread>;
   unsettledPositions(): (at: StoredAt) => boolean;
   mayBeDeleted(topicName: string, at: StoredAt): boolean;

@@ -53,6 +53,7 @@ export class PrefixWatcher {
     if (first.kind === 'failure') throw first.error;
     watched.#apply(first);
     isOpen = true;
+    // Never rejects: readAndWatch() yields each failure, also one that is thrown into it, and reads again.
     void watched.#follow(updates);
     return watched;
   }
