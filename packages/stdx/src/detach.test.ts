@@ -25,6 +25,6 @@ it.each(['later', 'elsewhere', 'unknown'] as const)('logs a failure whose next s
   expect(await outcomeOf(err)).toEqual({ logged: [[{ err }, 'the lag is unknown']], rethrown: [] });
 });
 
-it.each([new Failure('never'), new TypeError('a bug')])('rethrows %s', async (error) => {
+it.each([new Failure('never'), new TypeError('a bug')])('rethrows the error "$message"', async (error) => {
   expect(await outcomeOf(error)).toEqual({ logged: [], rethrown: [error] });
 });

@@ -157,6 +157,7 @@ export class ProcessHandle {
     if (this.#awaitingRead.push(done) > 1) return;
     queueMicrotask(async () => {
       const waiting = this.#awaitingRead.splice(0);
+      // The process refuses only what concerns a port or its files, so this order never rejects.
       await this.order({ what: 'read', listener: 0 });
       for (const one of waiting) one();
     });
