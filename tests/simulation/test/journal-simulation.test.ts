@@ -52,5 +52,7 @@ describe('the replicated journal under chaos', () => {
   it('keeps its guarantees for seeds that exposed a rare bug', async () => {
     // Regression: files were left behind on a disk that returned.
     expect(violationsOf(await simulate({ from: 310163 }))).toEqual([]);
+    // A late fence reaches a disk that has just deleted its replica of a closed segment, which is no loss.
+    expect(violationsOf(await simulate({ from: 730211 }))).toEqual([]);
   });
 });

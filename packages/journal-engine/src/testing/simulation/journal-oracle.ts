@@ -108,14 +108,15 @@ export class JournalOracle {
     for (const name of this.#sightings.get(incarnation)?.keys() ?? []) this.#excused.add(`${incarnation}/${name}`);
   }
 
-  /** Checks that a vote includes everything that was durable on the disk. */
-  checkAnswer(to: Replica, request: ReplicaRequest, answer: ReplicaReply): void {
-    if (request.kind !== 'fence' || answer.kind !== 'vote' || !this.#isOpen(request)) return;
-    const before = this.#sightings.get(to.incarnation)?.get(`${request.shardUid}/${request.epoch}`);
-    assert(
-      !before || answer.bytes >= before.bytes,
-      `a vote of ${answer.bytes} bytes for a disk that had ${before?.bytes} of ${request.shardUid}/${request.epoch}`,
-    );
+  /** Checks that a vote for an open segment includes everything that was durable on the disk. */
+  async checkAnswer(to: Replica, request: ReplicaRequest, answer: ReplicaReply, meta: MemoryMeta): Promise<void> {
+    if (request.kind !== 'fence' || answer.kind !== 'vote') return;
+    const name = `${request.shardUid}/${request.epoch}`;
+    const before = this.#sightings.get(to.incarnation)?.get(name);
+    if (!before || answer.bytes >= before.bytes) return;
+    // The segment may have been closed since the last check. A disk that it does not list then deletes its replica.
+    await this.refresh(meta);
+    assert(!this.#isOpen(request), `a vote of ${answer.bytes} bytes for a disk that had ${before.bytes} of ${name}`);
   }
 
   /** Checks that an append just acknowledged to a client is durable on a quorum of disks. */

@@ -150,7 +150,8 @@ class JournalSimulation {
       world,
       prng: this.#prng.fork(`network${timing || ''}`),
       hosts: this.#hosts,
-      answered: (to, request, answer) => this.#guard(() => this.#oracle.checkAnswer(to, request, answer)),
+      answered: (to, request, answer) =>
+        void this.#oracle.checkAnswer(to, request, answer, this.#meta.memory).catch((error) => this.#violate(error)),
     });
     const tier = this.#prng.fork('tier');
     this.#objects = tier.chance(0.5) ? new SimObjectStore(world, tier.fork('store')) : undefined;
