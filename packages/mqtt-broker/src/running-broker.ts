@@ -59,7 +59,12 @@ import { CLOSE_ANSWERS_MS_MAX, ClientConnections } from './running/client-connec
 import { ClientListeners } from './running/client-listeners.js';
 import { ClientMover } from './running/client-mover.js';
 import { type QuotaReconfiguration, RuntimeSettings, type ServerReconfiguration } from './running/runtime-settings.js';
-import type { LocalMessage, MessageListener, SubscriptionScope } from './sessions/delivery/in-process-message-types.js';
+import type {
+  Caller,
+  LocalMessage,
+  MessageListener,
+  SubscriptionScope,
+} from './sessions/delivery/in-process-message-types.js';
 import type { Retention } from './storage/uptime/retention-settings.js';
 
 interface BrokerDeps {
@@ -373,11 +378,16 @@ export class RunningBroker implements Broker {
   }
 
   publish(message: ApplicationMessage): Promise<void> {
-    return this.#pubSub.publish(message);
+    return this.#pubSub.publish(message, 'application');
   }
 
-  publishAndShare(message: LocalMessage, onCopied: (copy: LocalMessage) => void): Promise<void> {
-    return this.#pubSub.publishAndShare(message, onCopied);
+  /** Like publish(), for plug-ins, which never wait behind the application. */
+  publishAsBroker(message: ApplicationMessage): Promise<void> {
+    return this.#pubSub.publish(message, 'broker');
+  }
+
+  publishAndShare(message: LocalMessage, onCopied: (copy: LocalMessage) => void, caller: Caller): Promise<void> {
+    return this.#pubSub.publishAndShare(message, onCopied, caller);
   }
 
   publishAndReport(message: ApplicationMessage): Promise<'published' | 'not retained'> {
@@ -418,6 +428,7 @@ export class RunningBroker implements Broker {
       begin = () => resolve(this.#closeAcceptors().finally(this.#closeComponents));
     });
     this.#closing = this.#calls.closeAfter(closed); // first, because a hook that hears of a disconnect may call close()
+    this.#engine.stopWaiting();
     const { deferredCalls } = this.#connections.deps;
     if (deferredCalls.isEmpty) begin();
     else deferredCalls.run(begin); // the clients still get what was published before

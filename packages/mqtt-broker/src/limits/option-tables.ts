@@ -422,9 +422,9 @@ export const SESSION_OPTIONS = {
   /** Default 10,000, about the number that a few hundred publishers have in flight. */
   queuedMessagesMax: {
     description:
-      'Messages queued in memory for one slow client without a persistent session. Above three quarters of the ' +
-      'limit, its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. ' +
-      'Persistent sessions queue in storage. Unless it is set, a queue may grow as large as a QoS 0 burst.',
+      'Messages queued in memory for one slow client without a persistent session. Above three quarters of this ' +
+      'number, its publishers are paused for up to two seconds. If it is set, further messages are dropped and ' +
+      "counted. Otherwise, only the node's limit applies. Persistent sessions queue in storage.",
     setting: 'mqtt.limits.max_queued_messages',
     standard: 10_000,
     low: 0,
@@ -434,8 +434,8 @@ export const SESSION_OPTIONS = {
   queuedNodeBytesMax: {
     description:
       'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the ' +
-      'limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which ' +
-      'are counted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
+      'limit, the publishers of queued messages are paused for up to two seconds. Above the limit, stalled queues ' +
+      'lose messages, and then the largest. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     setting: 'mqtt.limits.max_node_queued_bytes',
     standard: 256 * MiB,
     low: 0,
@@ -449,7 +449,7 @@ export const SESSION_OPTIONS = {
     description:
       'Bytes of messages queued in memory for one client without a persistent session, including topics and ' +
       'properties. One message of any size is always accepted. ' +
-      'Unless it is set, a queue may grow to 1,000 messages of any size, or as large as a QoS 0 burst.',
+      "Unless it is set, it only pauses the client's publishers, and the node's limit applies.",
     setting: 'mqtt.limits.max_queued_bytes',
     standard: MiB,
     low: 0,

@@ -9,9 +9,8 @@ const INFLIGHT_SHARE = 1 / 16;
 /** The same for the objects of queued messages. No alarm refuses them, so they must fit into the heap above it. */
 const QUEUED_OBJECTS_SHARE = 1 / 10;
 
-/** Which limits of a subscriber's queue the user has set. The others give way to the allowance of a QoS 0 burst. */
-export interface QueueBurstPolicy {
-  readonly burstBytes: number;
+/** Which limits of a subscriber's queue the user has set. The others only pause its publishers. */
+export interface QueuePolicy {
   readonly isByteLimitSet: boolean;
   readonly isMessageLimitSet: boolean;
   /** How many times the node's budget counts a message's objects, unlike its bytes outside the heap. Default 1. */
@@ -23,7 +22,7 @@ export interface PayloadLimits {
   /** Additional memory for fast downloads. */
   readonly downloadReserveBytes: number;
   readonly engine: Readonly<Record<'appendingBytesMax' | 'queuedNodeBytesMax' | 'inflightNodeBytesMax', number>>;
-  readonly queueBursts: QueueBurstPolicy;
+  readonly queuePolicy: QueuePolicy;
 }
 
 interface GivenOptions {
@@ -35,7 +34,7 @@ interface GivenOptions {
 export function payloadLimitsOf({ limits, engine }: GivenOptions, memoryLimitBytes: number): PayloadLimits {
   const { inboundBytes, appendBytes, outboundBytes } = payloadBudgetOf(memoryLimitBytes);
   const { appendingBytesMax, queuedNodeBytesMax, inflightNodeBytesMax } = SESSION_OPTIONS;
-  const { packetNodeBytesMax, burstBytesMax } = CONNECTION_OPTIONS;
+  const { packetNodeBytesMax } = CONNECTION_OPTIONS;
   const largeBytesMax = limits?.packetNodeBytesMax ?? Math.min(packetNodeBytesMax.standard, inboundBytes);
   const outgoingBytesMax = engine?.queuedNodeBytesMax ?? Math.min(queuedNodeBytesMax.standard, outboundBytes);
   return {
@@ -52,8 +51,7 @@ export function payloadLimitsOf({ limits, engine }: GivenOptions, memoryLimitByt
         engine?.inflightNodeBytesMax ??
         Math.min(inflightNodeBytesMax.standard, Math.floor(memoryLimitBytes * INFLIGHT_SHARE)),
     },
-    queueBursts: {
-      burstBytes: limits?.burstBytesMax ?? burstBytesMax.standard,
+    queuePolicy: {
       isByteLimitSet: typeof engine?.queuedBytesMax === 'number',
       isMessageLimitSet: typeof engine?.queuedMessagesMax === 'number',
       objectWeight:

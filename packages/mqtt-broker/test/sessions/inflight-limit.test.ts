@@ -144,6 +144,37 @@ describe('With a fleet that has stopped answering', () => {
     expect((await drain(broker, backend)).map(({ length }) => length)).toEqual([SMALL_WINDOW, SMALL_WINDOW]);
   });
 
+  it('a backend keeps the window that it had before', async () => {
+    await using broker = await start();
+    const backend = await connectBackend(broker);
+    await publish(broker, 'readings', WINDOW);
+    await drain(broker, backend);
+    await stallFleet(broker);
+    await broker.advance('1m');
+    await publish(broker, 'readings', 2 * WINDOW);
+    expect((await drain(broker, backend)).map(({ length }) => length)).toEqual([WINDOW, WINDOW]);
+  });
+
+  it('a backend regains its window beside connected devices that had acknowledged large batches', async () => {
+    await using broker = await start({ inflightMax: SMALL_WINDOW });
+    const backend = await connectBackend(broker);
+    const fleet = await connectFleet(broker, { count: 100 });
+    await publish(broker, 'fleet', SMALL_WINDOW);
+    for (const device of fleet) await drain(broker, device);
+    await broker.advance('2s');
+    await publish(broker, 'fleet', SMALL_WINDOW);
+    await publish(broker, 'readings', 4 * SMALL_WINDOW);
+    const sizes: number[] = [];
+    for (let round = 0; round < 6; round++) {
+      await broker.advance('10s'); // its flush interval
+      const batch = publishesOf(backend);
+      sizes.push(batch.length);
+      for (const { packetId } of batch) backend.puback(packetId);
+      await broker.idle();
+    }
+    expect(sizes).toEqual([16, 32, 64, 128, SMALL_WINDOW, SMALL_WINDOW]);
+  });
+
   it('a second fleet that stops answering leaves a full window for a backend that connects then', async () => {
     await using broker = await start();
     await stallFleet(broker);

@@ -102,11 +102,10 @@ describe('A paused subscriber', () => {
       await client.subscribe(topic, { qos: 1 });
       return client;
     };
+    const publisher = await broker.connect({ keepAlive: 0 });
     const publish = async (topicName: string, count: number, bytes: number): Promise<void> => {
-      for (const label of labels(0, count)) {
-        const payload = Buffer.from(labelledPayload(label, bytes));
-        void broker.broker.publish({ topicName, payload, qos: 1, retain: false });
-      }
+      for (const label of labels(0, count))
+        publisher.publish({ topicName, payload: Buffer.from(labelledPayload(label, bytes)), qos: 1 });
       await broker.idle();
       await broker.advance('3s');
     };
@@ -123,12 +122,69 @@ describe('A paused subscriber', () => {
     return { broker, subscribe, publish, drain };
   }
 
-  it('may fall 1,000 messages behind, although they exceed a burst', async () => {
-    const { broker, subscribe, publish, drain } = await startPaused({});
+  it('may use the whole budget', async () => {
+    const { broker, subscribe, publish, drain } = await startPaused({ queuedNodeBytesMax: 32 * 1024 * KB });
     const paused = await subscribe('a');
-    await publish('a', 1010, 20 * KB);
-    expect(await drain(paused)).toEqual(labels(0, 1001));
-    expect(broker.broker.stats.messagesDiscarded.queueFull).toBe(9);
+    await publish('a', 1500, 20 * KB);
+    expect(await drain(paused)).toEqual(labels(0, 1500));
+    await broker.close();
+  });
+
+  it.each([
+    ['small', 10],
+    ['large', 100],
+  ])('loses %s messages before a larger queue does, once it has stalled', async (_, size) => {
+    const queuedNodeBytesMax = size * (size > 64 ? 200 : 110) * KB; // holds about 100 messages
+    const { broker, subscribe, publish, drain } = await startPaused({ queuedNodeBytesMax });
+    const [first, second, healthy] = [await subscribe('first'), await subscribe('second'), await subscribe('healthy')];
+    await publish('first', 25, size * KB);
+    await publish('second', 25, size * KB);
+    await broker.advance('27s');
+    await publish('healthy', 65, size * KB);
+    expect(await drain(healthy)).toEqual(labels(0, 65));
+    expect(await drain(second)).toEqual(labels(0, 25));
+    expect((await drain(first)).length).toBeLessThan(25);
+    await broker.close();
+  });
+
+  it('is not stalled while it acknowledges a message within every 30 seconds', async () => {
+    const { broker, subscribe, publish, drain } = await startPaused({ queuedNodeBytesMax: 1100 * KB });
+    const [slow] = [await subscribe('slow'), await subscribe('large')];
+    await publish('slow', 25, 10 * KB);
+    await broker.advance('26s');
+    slow.puback((await slow.receive('publish')).packetId);
+    await broker.idle();
+    await broker.advance('26s');
+    await publish('large', 100, 10 * KB);
+    expect(broker.broker.stats.messagesDiscarded.queueFull).toBeGreaterThan(0);
+    expect(await drain(slow)).toEqual(labels(1, 25));
+    await broker.close();
+  });
+
+  it('pauses nobody once it has stalled, and does not count toward the pauses of others', async () => {
+    const { broker, subscribe, publish } = await startPaused({ queuedNodeBytesMax: 4096 * KB });
+    const topics = ['a', 'b', 'c', 'd'];
+    for (const topic of [...topics, 'healthy']) await subscribe(topic);
+    for (const topic of topics) await publish(topic, 2, KB);
+    await broker.advance('30s');
+    for (const topic of topics) await publish(topic, 110, 10 * KB);
+    await publish('healthy', 20, 10 * KB);
+    expect(broker.broker.stats.messagesDiscarded.queueFull).toBeGreaterThan(0);
+    expect(broker.broker.stats.publishersPaused).toMatchObject({ queues: 0, subscriber: 0 });
+    await broker.close();
+  });
+
+  it('alone pauses only its own publishers', async () => {
+    const { broker, subscribe } = await startPaused({ queuedNodeBytesMax: 512 * KB });
+    await subscribe('large');
+    await subscribe('small');
+    const [flooding, other] = [await broker.connect(), await broker.connect()];
+    for (let n = 0; n < 50; n++) flooding.publish({ topicName: 'large', qos: 1, payload: Buffer.alloc(10 * KB, n) });
+    await broker.idle();
+    expect(flooding.pending.length).toBeLessThan(50);
+    for (const topicName of ['small', 'small', 'small', 'none', 'none']) other.publish({ topicName, qos: 1 });
+    await broker.idle();
+    expect(other.pending).toHaveLength(5);
     await broker.close();
   });
 
@@ -140,7 +196,7 @@ describe('A paused subscriber', () => {
     await broker.close();
   });
 
-  it('takes at most half of the budget, and yields its oldest messages to a smaller queue', async () => {
+  it('takes at most half of the budget for large messages, and yields its oldest messages to a smaller queue', async () => {
     const { broker, subscribe, publish, drain } = await startPaused({ queuedNodeBytesMax: 16 * 1024 * KB });
     const [large, small] = [await subscribe('large'), await subscribe('small')];
     await publish('large', 100, 100 * KB);

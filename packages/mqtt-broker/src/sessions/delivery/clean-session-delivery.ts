@@ -195,7 +195,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     const { message } = sending;
     const { stats, queueBudget } = this.#deps;
     do if (port.writeBuffer.acceptsVolatile(message)) return sendPublish(port, sending, stats, this) !== 'tooLarge';
-    while (queueBudget.dropForLarge(message, this.#queue?.memoryBytes ?? 0));
+    while (queueBudget.dropForLarge(message, this.#queue));
     const { clientId } = this.#session;
     const topic = message.topicName;
     stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
@@ -326,7 +326,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   #openQueue(): SubscriberQueue<Waiting> {
-    this.#queue ??= new SubscriberQueue(this.#deps, this.#link?.port.writeBuffer.burstBytes);
+    this.#queue ??= new SubscriberQueue(this.#deps);
     return this.#queue;
   }
 }

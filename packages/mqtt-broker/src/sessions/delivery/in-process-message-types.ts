@@ -1,5 +1,8 @@
 import type { MessageProperties, QoS } from '../../protocol/packets.js';
 
+/** Who publishes from within the process. Only the calls of the embedding application wait for full queues. */
+export type Caller = 'application' | 'broker';
+
 /** A message published from within the process: by rules, $SYS or broker.publish(). */
 export interface LocalMessage {
   readonly topicName: string;

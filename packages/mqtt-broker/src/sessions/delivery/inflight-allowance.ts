@@ -14,6 +14,9 @@
 // A connection is *late* if it began when the total was above LATE_SHARE. A client that acknowledges in batches thus
 // gets a full window for its first batch, and keeps the window that it has shown to need.
 //
+// Clients that were fast before they stopped can fill all of that. So a reserve beside the limit goes by current acks
+// alone: while memory is short, a client may have twice as many messages in flight as it has just acknowledged.
+//
 // Offline sessions can hold any of these parts until they expire. So every session is also served while the connected
 // ones together have less than ONLINE_SHARE of what the offline ones leave.
 
@@ -35,6 +38,9 @@ const RESUMED_SHARE = 5 / 8;
 const PROVEN_SHARE = 3 / 4;
 /** Small, because the last devices of a failing fleet take this part again whenever another one goes offline. */
 const ONLINE_SHARE = 1 / 8;
+const RESERVE_SHARE = 1 / 8;
+/** Acks are counted for this long, and remain current for as long again, so that the log can be read. */
+const ACK_PERIOD_MS = 1000;
 /** A client that waits for a full batch sends no ack that would resume its delivery. */
 const RETRY_MS = 1000;
 
@@ -43,6 +49,8 @@ export interface InflightMemory {
   bytes: number;
   /** The part of `bytes` that belongs to connected sessions. */
   onlineBytes: number;
+  /** The bytes in the reserve, which are not part of `bytes`. */
+  reserveBytes: number;
   readonly bytesMax: number;
   readonly ownMessages: number;
   /** One full window. Only late connections may exceed the limit, and together by this much. */
@@ -58,7 +66,7 @@ export function createInflightMemory(
 ): InflightMemory {
   const ownMessages = Math.max(1, Math.min(OWN_MESSAGES, Math.floor(bytesMax / OWN_PARTS_MIN / TYPICAL_BYTES)));
   const windowBytes = inflightMax * TYPICAL_BYTES;
-  return { bytes: 0, onlineBytes: 0, bytesMax, ownMessages, windowBytes, clock, onWaiting };
+  return { bytes: 0, onlineBytes: 0, reserveBytes: 0, bytesMax, ownMessages, windowBytes, clock, onWaiting };
 }
 
 /** Returns whether a connection that begins now is late. */
@@ -84,7 +92,12 @@ export class InflightAllowance {
   #messages = 0;
   /** Negative while the session is within its own part. */
   #excessBytes: number;
+  /** Its part of the reserve, which is not part of `#excessBytes`. */
+  #reserveBytes = 0;
   #provenMessages = 0;
+  /** The acks since `#acksSinceMs`. They are counted only while memory is short. */
+  #acks = 0;
+  #acksSinceMs = Number.NEGATIVE_INFINITY;
   #isOnline = false;
   /** The node's total up to which this connection is served before its first ack. 0 unless it is late. */
   #firstBytesMax = 0;
@@ -98,7 +111,7 @@ export class InflightAllowance {
 
   /** Returns whether another message may be sent. If not, the owner is told when it may. Requires a connection. */
   admits(): boolean {
-    if (this.#hasRoom) return true;
+    if (this.#hasRoom || this.#mayUseReserve) return true;
     this.#retry ??= this.#node.clock.setTimer(RETRY_MS, () => {
       this.#retry = undefined;
       if (this.admits()) this.#owner.onWritable();
@@ -114,11 +127,23 @@ export class InflightAllowance {
     return this.#messages < this.#provenMessages && bytes < bytesMax * PROVEN_SHARE;
   }
 
-  /** Adds a message, or with -1 removes it. */
+  get #mayUseReserve(): boolean {
+    if (this.#messages >= 2 * this.#acks) return false;
+    const { reserveBytes, bytesMax, windowBytes, clock } = this.#node;
+    const isCurrent = clock.now() - this.#acksSinceMs < 2 * ACK_PERIOD_MS;
+    return isCurrent && reserveBytes < Math.max(bytesMax * RESERVE_SHARE, windowBytes);
+  }
+
+  /** Adds a message, or with -1 removes it. The reserve is taken last, and returned first. */
   count(bytes: number, sign: 1 | -1): void {
     const before = this.#excessBytes;
+    let reserved = 0;
+    if (sign === -1) reserved = Math.min(bytes, this.#reserveBytes);
+    else if (this.#acks > 0 && !this.#hasRoom) reserved = bytes;
+    this.#reserveBytes += sign * reserved;
+    this.#node.reserveBytes += sign * reserved;
     this.#messages += sign;
-    this.#excessBytes += sign * bytes;
+    this.#excessBytes += sign * (bytes - reserved);
     const change = Math.max(0, this.#excessBytes) - Math.max(0, before);
     this.#node.bytes += change;
     if (this.#isOnline) this.#node.onlineBytes += change;
@@ -145,11 +170,20 @@ export class InflightAllowance {
   onAck(): void {
     this.#firstBytesMax = 0;
     this.#provenMessages = Math.max(this.#provenMessages, 2 * this.#messages);
+    const { bytes, bytesMax, clock } = this.#node;
+    if (bytes < bytesMax * COMMON_SHARE) return;
+    const nowMs = clock.now();
+    if (nowMs - this.#acksSinceMs >= ACK_PERIOD_MS) {
+      this.#acks = 0;
+      this.#acksSinceMs = nowMs;
+    }
+    this.#acks++;
   }
 
   onDisconnected(): void {
     this.#setOnline(false);
     this.#firstBytesMax = 0;
+    this.#acks = 0;
     this.#retry?.cancel();
     this.#retry = undefined;
   }

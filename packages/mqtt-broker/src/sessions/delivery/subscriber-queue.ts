@@ -1,25 +1,22 @@
 // The in-memory message queue of one clean session or one shared subscription.
 //
 // Invariants:
-//   - The queue is bounded by message count, by bytes and by the node's budget. Excess messages are dropped and
-//     counted. A single message fits regardless of its size.
-//   - A limit that the user has not set gives way to BEHIND_MESSAGES of any size, and to the allowance of a QoS 0
-//     burst, while the node has spare memory.
-//   - When the node's memory runs out, the largest queues lose their oldest messages (queue-memory-budget.ts).
-//   - Backpressure starts before messages are dropped. A publisher whose message nearly fills the queue is paused until
-//     the queue is half empty (limits/backpressure-gate.ts). Messages from a peer broker get extra headroom until their publisher
-//     is paused.
+//   - The queue is bounded by the node's budget (queue-memory-budget.ts), and by the limits on messages and bytes that
+//     the user has set. Excess messages are dropped and counted. A single message fits regardless of its size.
+//   - Backpressure starts before messages are dropped. A publisher whose message nearly reaches a limit, set or default,
+//     is paused until the queue is down to half of it (limits/backpressure-gate.ts). Messages from a peer broker get
+//     extra headroom until their publisher is paused.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
+import type { AwaitedBacklog } from '../../limits/application-calls.js';
 import { BackpressureGate } from '../../limits/backpressure-gate.js';
-import { ENTRY_BYTES } from '../../network/buffers/blocked-publish-queue.js';
 import { SMALL_BYTES_MAX } from '../../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';
-import { NO_CLASS, type SizedQueue } from './queue-sizes.js';
+import { NO_CLASS, type RankedQueue } from './queue-ranking.js';
 
 /**
  * Extra queue capacity for messages that publishers on a peer broker send before the pause request reaches them. At the
@@ -27,8 +24,8 @@ import { NO_CLASS, type SizedQueue } from './queue-sizes.js';
  */
 const PEER_HEADROOM = { messages: 32_768, bytes: 4 * MiB } as const;
 const NO_HEADROOM = { messages: 0, bytes: 0 } as const;
-/** A subscriber may fall this far behind with messages of any size. */
-const BEHIND_MESSAGES = 1000;
+/** The application waits while less than this part of a byte limit is free, because its next message may be larger. */
+const NEXT_MESSAGE_SHARE = 1 / 4;
 
 export interface SubscriberQueueDeps {
   readonly options: { readonly queuedMessagesMax: number; readonly queuedBytesMax: number };
@@ -53,11 +50,10 @@ const droppedFor = (who: QueueOwner, { topicName: topic }: OutgoingMessage): Dro
 });
 
 /** The queue of a lagging client or shared subscription that does not read from the log. */
-export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> implements SizedQueue {
+export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> implements RankedQueue, AwaitedBacklog {
   readonly #deps: SubscriberQueueDeps;
   readonly #waiting: BoundedQueue<T>;
   readonly #backlog: BackpressureGate;
-  readonly #burstBytes: number;
   /** Set by the first push(). */
   #who: QueueOwner | undefined;
   #largePayloads = 0;
@@ -65,10 +61,12 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
   #pushed = 0;
   memoryBytes = 0;
   sizeClass = NO_CLASS;
+  movedMs = 0;
+  isStalled = false;
+  onProgress: (() => void) | undefined;
 
   /** `deps` is shared by all queues. */
-  constructor(deps: SubscriberQueueDeps, burstBytes = deps.queueBudget.bursts.burstBytes) {
-    this.#burstBytes = burstBytes;
+  constructor(deps: SubscriberQueueDeps) {
     this.#deps = deps;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = deps.options;
     this.#backlog = new BackpressureGate(deps.queueBudget.kinds.subscriber, { messagesMax, bytesMax });
@@ -83,29 +81,35 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     return this.#backlog.bytes;
   }
 
-  /** Whether the message or byte limit has been reached. */
+  /** Whether a limit of this queue or of the node has been reached. */
   get isFull(): boolean {
-    const room = this.#roomFor(1, NO_HEADROOM);
-    const oldest = this.peek()?.message;
-    return room === 'none' || (room === 'spare' && !this.#deps.queueBudget.hasSpare(oldest?.memoryBytes ?? 0));
+    return this.#roomFor(1, NO_HEADROOM) === 'none' || (this.length > 0 && this.#deps.queueBudget.isExhaustedFor(this));
   }
 
-  get exceedsLimits(): boolean {
-    const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
-    return this.length > queuedMessagesMax || this.bytes > queuedBytesMax;
+  get makesCallsWait(): boolean {
+    const newest = this.length > 0 ? this.at(this.length - 1)?.message : undefined;
+    if (newest === undefined) return false;
+    const { options, queueBudget } = this.#deps;
+    const room = this.#roomFor(Math.max(newest.heldBytes, options.queuedBytesMax * NEXT_MESSAGE_SHARE), NO_HEADROOM);
+    if (room !== 'none' && !queueBudget.isShortForCallers(newest.memoryBytes, room)) return false;
+    queueBudget.ranking.findStalled();
+    return !this.isStalled && (room !== 'own' || !queueBudget.isDominated(this));
   }
 
   get hasLargePayload(): boolean {
     return this.#largePayloads > 0;
   }
 
-  /** The node's budget may still refuse the message. */
+  /** For a caller that can wait. The node's budget may still refuse the message. */
   hasRoomFor({ heldBytes, memoryBytes }: OutgoingMessage): boolean {
     const room = this.#roomFor(heldBytes, NO_HEADROOM);
-    return room === 'own' || (room === 'spare' && this.#deps.queueBudget.hasSpare(memoryBytes));
+    return (
+      room === 'own' ||
+      (room === 'spare' && !this.isStalled && !this.#deps.queueBudget.isShortForCallers(memoryBytes, room))
+    );
   }
 
-  /** `own`: it is within the queue's limits. `spare`: it may exceed them if the node has spare memory. */
+  /** `own`: it is within the queue's limits. `spare`: it exceeds only a limit that the user has not set. */
   #roomFor(bytes: number, headroom: { readonly messages: number; readonly bytes: number }): 'own' | 'spare' | 'none' {
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     const queuedBytes = this.#backlog.bytes;
@@ -113,10 +117,8 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     const fitsBytes = isFirst || queuedBytes + bytes <= queuedBytesMax + headroom.bytes;
     const fitsCount = queuedMessagesMax > 0 && this.length < queuedMessagesMax + headroom.messages;
     if (fitsBytes && fitsCount) return 'own';
-    const { bursts, burstShare } = this.#deps.queueBudget;
-    if ((!fitsBytes && bursts.isByteLimitSet) || (!fitsCount && bursts.isMessageLimitSet)) return 'none';
-    const isBurst = queuedBytes + bytes + this.length * ENTRY_BYTES <= Math.min(this.#burstBytes, burstShare);
-    return isBurst || this.length < BEHIND_MESSAGES ? 'spare' : 'none';
+    const { isByteLimitSet, isMessageLimitSet } = this.#deps.queueBudget.policy;
+    return (!fitsBytes && isByteLimitSet) || (!fitsCount && isMessageLimitSet) ? 'none' : 'spare';
   }
 
   /** Whether the queue applies backpressure to publishers. */
@@ -134,6 +136,12 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
 
   /** Queues the item, or drops it and reports the drop for `who`. */
   push(item: T, who: QueueOwner): 'waits' | 'dropped' {
+    const outcome = this.#push(item, who);
+    this.#deps.queueBudget.application?.waitIfFull(this);
+    return outcome;
+  }
+
+  #push(item: T, who: QueueOwner): 'waits' | 'dropped' {
     const { options, stats, queueBudget } = this.#deps;
     const { message } = item;
     const bytes = message.heldBytes;
@@ -148,8 +156,8 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
       });
       return 'dropped';
     }
-    const lacksSpare = room === 'spare' && !queueBudget.makeSpareFor(message, this.memoryBytes);
-    if (lacksSpare || queueBudget.reserve(message, this.memoryBytes) === 'full') {
+    const isLargeExcess = room === 'spare' && message.payload.length > SMALL_BYTES_MAX;
+    if ((isLargeExcess && !queueBudget.makeRoomForLarge(message, this)) || !queueBudget.makeRoomFor(message, this)) {
       this.#reportNodeFull(message, who);
       return 'dropped';
     }
@@ -158,10 +166,9 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     this.#count(message, 1);
     this.#pushed++;
     queueBudget.copier.own(message, this);
-    queueBudget.sizes.update(this);
     this.#backlog.add(bytes);
     if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // no space for another of this size
-    queueBudget.pauseIfFull(message, this.#backlog);
+    queueBudget.pauseIfQueuesFull(message, this, this.#backlog);
     return 'waits';
   }
 
@@ -171,8 +178,9 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
   }
 
   dropOldest(): void {
-    const oldest = this.shift();
+    const oldest = this.#waiting.shift();
     assert(oldest !== undefined && this.#who !== undefined, 'a queue that loses a message must have one');
+    this.#release(oldest);
     this.#reportNodeFull(oldest.message, this.#who);
   }
 
@@ -183,14 +191,18 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     });
   }
 
-  #count({ memoryBytes, payload }: OutgoingMessage, sign: 1 | -1): void {
-    this.memoryBytes += sign * memoryBytes;
-    if (payload.length > SMALL_BYTES_MAX) this.#largePayloads += sign;
+  #count(message: OutgoingMessage, sign: 1 | -1): void {
+    if (message.payload.length > SMALL_BYTES_MAX) this.#largePayloads += sign;
+    this.#deps.queueBudget.count(message, this, sign);
   }
 
+  /** Removes the oldest item for its delivery, which counts as progress. */
   shift(): T | undefined {
     const item = this.#waiting.shift();
-    if (item !== undefined) this.#release(item);
+    if (item === undefined) return undefined;
+    this.#deps.queueBudget.ranking.onDelivered(this);
+    this.#release(item);
+    this.onProgress?.();
     return item;
   }
 
@@ -224,8 +236,5 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     this.#backlog.remove(bytes);
     assert(this.length > 0 || this.#backlog.bytes === 0, 'an empty queue must have no bytes');
     this.#count(message, -1);
-    const { queueBudget } = this.#deps;
-    if (this.length === 0) queueBudget.sizes.update(this);
-    queueBudget.release(message);
   }
 }
