@@ -402,7 +402,8 @@ describe('The end of a session', () => {
   it('is only counted for a clean session, whose full queue is recorded', async () => {
     await start({ engine: { queuedMessagesMax: 4 } });
     const client = await online('c', 'a', { properties: { sessionExpiryInterval: 0, receiveMaximum: 1 } });
-    for (let n = 0; n < 7; n++) await test.broker.publish({ topicName: 'a', payload: Buffer.alloc(1), qos: 1 });
+    for (let n = 0; n < 7; n++)
+      await test.running.publishAsBroker({ topicName: 'a', payload: Buffer.alloc(1), qos: 1 });
     client.disconnect();
     expect(await recorded()).toEqual(['c 2 queueFull!']);
     expect(test.broker.stats.messagesDiscarded.sessionEnded).toBe(4);

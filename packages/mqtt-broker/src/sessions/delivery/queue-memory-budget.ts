@@ -40,7 +40,7 @@ export class QueueMemoryBudget {
   readonly #backlog: BackpressureGate;
   /** The last message that was added to a full backlog, and that backlog. */
   #crowding: { readonly message: OutgoingMessage; readonly backlog: BackpressureGate } | undefined;
-  /** The last message that was added to a queue while `#backlog` was full. */
+  /** The last message that was offered to a queue while `#backlog` was full. */
   #crowdingNode: OutgoingMessage | undefined;
   /** Bytes in queues. */
   bytes = 0;
@@ -170,7 +170,7 @@ export class QueueMemoryBudget {
     if (backlog.isFull) this.#crowding = { message, backlog };
   }
 
-  /** Like pauseIfFull(), for a message that was added to a queue. The node's backlog may pause its publisher too. */
+  /** Like pauseIfFull(), for a message that was offered to a queue. The node's backlog may pause its publisher too. */
   pauseIfQueuesFull(message: OutgoingMessage, queue: RankedQueue, backlog: BackpressureGate): void {
     if (!backlog.isFull && !this.#backlog.isFull) return;
     this.ranking.findStalled();

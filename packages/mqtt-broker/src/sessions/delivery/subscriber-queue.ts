@@ -159,6 +159,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
     const isLargeExcess = room === 'spare' && message.payload.length > SMALL_BYTES_MAX;
     if ((isLargeExcess && !queueBudget.makeRoomForLarge(message, this)) || !queueBudget.makeRoomFor(message, this)) {
       this.#reportNodeFull(message, who);
+      queueBudget.pauseIfQueuesFull(message, this, this.#backlog);
       return 'dropped';
     }
     this.#who = who;
