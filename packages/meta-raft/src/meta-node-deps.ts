@@ -22,7 +22,11 @@ export interface MetaNodeDeps {
   readonly onProgress?: (text: string | undefined) => void;
   readonly locatePeer?: (node: number) => string | undefined;
   readonly isLowOnMemory?: () => boolean;
+  readonly keepsWaiting?: boolean;
   readonly transport?: PeerTransport;
   readonly introductions?: Introductions;
-  readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;
+  readonly openDatabase?: (
+    directory: string,
+    onProgress?: (text: string | undefined) => void,
+  ) => Promise<LevelDatabase>;
 }

@@ -137,11 +137,11 @@ async function openMachine(
   { options, deps, closing }: Pick<NodeComponents, 'options' | 'deps' | 'closing'>,
 ): Promise<MetaStateMachine> {
   const { disk, clock, logger, openDatabase = openLevelDatabase, onProgress } = deps;
-  const open = () => openDatabase(stateDirectoryIn(options.directory, name));
+  const directory = stateDirectoryIn(options.directory, name);
   const freeBytes = () => disk.freeBytes(options.directory);
   const onLoaded = (records: number) => onProgress?.(`loading metadata from disk, ${records} records so far`);
-  const db = await open();
-  const reopening = { open, freeBytes, clock, logger };
+  const db = await openDatabase(directory, onProgress);
+  const reopening = { open: () => openDatabase(directory), freeBytes, clock, logger };
   const machine = await MetaStateMachine.open(db, clock, reopening, onLoaded).catch(async (error: unknown) => {
     await db.close(); // this process may repair the directory next
     throw error;

@@ -45,6 +45,14 @@ describe('a single node', () => {
     expect(await second.client.get('a')).toMatchObject({ modRevision: revision, value: Buffer.from('1') });
     expect((await second.client.put('a', Buffer.from('3'))).revision).toBeGreaterThan(revision);
   });
+
+  it('reports the verification of its state as progress', async () => {
+    await (await start()).close();
+    const reports: (string | undefined)[] = [];
+    const options = { nodeId: 1, clusterName: 'test', directory: join(directory, 'node') };
+    running.push(await startMeta(options, { onProgress: (text) => reports.push(text) }));
+    expect(reports).toContainEqual(expect.stringMatching(/^verifying .*, file 1 of \d+$/));
+  });
 });
 
 describe('a node whose disk is full', () => {

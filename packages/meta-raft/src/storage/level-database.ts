@@ -5,6 +5,7 @@ import { breakFileLock, guardWrite } from '@robustmq/wal';
 import {
   type BatchOperation,
   isLevelLocked,
+  type OnVerifying,
   undoInterruptedCreation,
   verifyLevelFiles,
   writeLevelBatch,
@@ -35,7 +36,7 @@ interface LevelTables {
  * Opens or creates a LevelDB. Rejects with DIRECTORY_MISMATCH if another process has locked it, NO_SPACE if the disk is
  * full or no file descriptors are left, and DAMAGED if it is unreadable.
  */
-export async function openLevelDatabase(directory: string): Promise<LevelDatabase> {
+export async function openLevelDatabase(directory: string, onProgress?: OnVerifying): Promise<LevelDatabase> {
   // Loaded on first use, so that a bundle that never opens a database does not need the native addon.
   const { default: level } = await import('level');
   try {
@@ -45,7 +46,7 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
     throw openingFailed(directory, error);
   }
   await breakFileLock(`${directory}/LOCK`);
-  await verify(directory);
+  await verify(directory, onProgress);
   // The constructor fails if the addon is missing, which must not be reported as damage.
   const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
   await db.open().catch((error: unknown) => {
@@ -69,8 +70,8 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
  * No batch counts as synced, so a broken record of LevelDB's log passes. The state's digest detects a missing batch, and
  * the Raft log has the last ones again.
  */
-async function verify(directory: string): Promise<void> {
-  const options = { isSynced: () => false, readsTables: true, isLocked: () => isDatabaseLocked(directory) };
+async function verify(directory: string, onProgress: OnVerifying | undefined): Promise<void> {
+  const options = { isSynced: () => false, readsTables: true, isLocked: () => isDatabaseLocked(directory), onProgress };
   const verdict = await verifyLevelFiles(directory, options).catch((error: unknown) => {
     throw openingFailed(directory, error);
   });

@@ -23,6 +23,7 @@ import {
   listLiveFiles,
   recordCleanClose,
   undoInterruptedCreation,
+  type OnVerifying,
   verifyLevelFiles,
   writeLevelBatch,
 } from '@robustmq/wal/internal';
@@ -39,6 +40,7 @@ export interface LevelDatabaseOptions {
   readonly directory: string;
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
+  readonly onProgress?: OnVerifying | undefined;
 }
 
 type OpenOptions = LevelDatabaseOptions & { readonly tableBytes: number };
@@ -95,7 +97,7 @@ export class LevelDatabase {
       await undoInterruptedCreation(directory);
       const tableBytes = tableBytesFor((await diskSpaceOf(directory))?.sizeBytes ?? Number.POSITIVE_INFINITY);
       requireSpareDescriptors();
-      const tornBytes = await verify(directory, chosen, { readsTables: true });
+      const tornBytes = await verify(directory, chosen, { readsTables: true, onProgress: options.onProgress });
       const database = new LevelDatabase({ ...options, directory, tableBytes }, clock, chosen, lock); // starts opening immediately
       database.tornBytes = tornBytes;
       await database.#openOrFreeSpace();
@@ -329,10 +331,10 @@ export class LevelDatabase {
 async function verify(
   directory: string,
   levelClass: typeof Level,
-  { readsTables }: { readonly readsTables: boolean },
+  options: Pick<LevelDatabaseOptions, 'onProgress'> & { readonly readsTables: boolean },
 ): Promise<number> {
   const isLocked = () => isLevelLocked(directory, levelClass);
-  const verdict = await verifyLevelFiles(directory, { isSynced: isSyncedBatch, readsTables, isLocked });
+  const verdict = await verifyLevelFiles(directory, { ...options, isSynced: isSyncedBatch, isLocked });
   if (verdict.kind === 'usable') return verdict.tornBytes;
   const what = `the database in ${directory} cannot be opened`;
   if (verdict.kind === 'locked') throw heldByAnother(what);

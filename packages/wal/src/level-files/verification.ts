@@ -13,12 +13,16 @@ export interface LevelDamage {
   readonly problem: string;
 }
 
+/** Called with a progress message before each file, and with undefined after the last. */
+export type OnVerifying = (text: string | undefined) => void;
+
 export interface LevelVerification {
   readonly isSynced: IsSynced;
   /** Whether to read the tables. Opening does not change them, so a reopen can leave them out. */
   readonly readsTables: boolean;
   /** Whether another process has the database open. Its files then change while they are read. */
   readonly isLocked: () => Promise<boolean>;
+  readonly onProgress?: OnVerifying | undefined;
 }
 
 export type LevelVerdict =
@@ -125,11 +129,12 @@ export async function listLiveFiles(directory: string): Promise<Inventory | Leve
 async function verifyLiveFiles(
   directory: string,
   { live, files, closedSizes }: Inventory,
-  { isSynced, readsTables }: LevelVerification,
+  { isSynced, readsTables, onProgress }: LevelVerification,
 ): Promise<LevelVerdict> {
   let tornBytes = 0;
   let scanner: TableScanner | undefined;
-  for (const { kind, name, number } of files) {
+  for (const [index, { kind, name, number }] of files.entries()) {
+    onProgress?.(`verifying ${directory}, file ${index + 1} of ${files.length}`);
     const path = join(directory, name);
     if (kind === 'log') {
       const log = await scanLog(path, { isSynced, sequenceMin: live.lastSequence });
@@ -145,5 +150,6 @@ async function verifyLiveFiles(
       if (first) return damagedAt(name, first.at);
     }
   }
+  onProgress?.(undefined);
   return { kind: 'usable', tornBytes };
 }
