@@ -29,7 +29,7 @@ export async function serve(node: Node): Promise<void> {
   await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
   const journal = await steps.step(STEPS.journal, {}, async (signal) =>
     (await storesMessages(node, meta.client, signal))
-      ? startJournalRole(node, meta, rpc, { isFactorCapped: isBroker })
+      ? startJournalRole(node, meta, rpc, { signal, isFactorCapped: isBroker })
       : undefined,
   );
   const registration = await steps.step(STEPS.registration, {}, (signal) =>

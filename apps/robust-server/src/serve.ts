@@ -41,7 +41,7 @@ export async function serve(node: Node): Promise<void> {
   // Recover the journal from disk and serve it to the other nodes.
   const journal = runsRole(node, 'journal')
     ? await steps.step(STEPS.journal, {}, async (signal) =>
-        (await runsJournal(node, meta.client, signal)) ? startJournalRole(node, meta, rpc) : undefined,
+        (await runsJournal(node, meta.client, signal)) ? startJournalRole(node, meta, rpc, { signal }) : undefined,
       )
     : undefined;
 

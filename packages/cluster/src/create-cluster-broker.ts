@@ -58,8 +58,10 @@ export async function createClusterBroker(
       const running = () => (closing.signal.aborted ? undefined : node);
       resolve(handleOf(broker, { clock, logger, closing: closing.signal, node: running, close }));
     };
-    const run = () => runEmbeddedNode({ load, version: BROKER_VERSION, logger, host, signal: closing.signal, onReady });
-    const stopped = supervise(run, { clock, logger, signal: closing.signal, hasStarted: () => node !== undefined });
+    const hasStarted = () => node !== undefined;
+    const run = () =>
+      runEmbeddedNode({ load, version: BROKER_VERSION, logger, host, signal: closing.signal, onReady, hasStarted });
+    const stopped = supervise(run, { clock, logger, signal: closing.signal, hasStarted });
     const close = async (): Promise<void> => {
       requestClose();
       await stopped;

@@ -6,7 +6,7 @@ import { nullLogger as logger } from '@robustmq/stdx/logger';
 import { supervise } from './node-supervisor.js';
 
 it.each([
-  ['restarts a node that could not rejoin, but not after a failed fsync', true, 2, 'FAILED'],
+  ['restarts a node that could not rejoin, but not after a failed fsync', true, 3, 'FAILED'],
   ['does not retry the first start', false, 1, 'UNAVAILABLE'],
 ])('%s', async (_, hasStarted, runs, code) => {
   const release = jest.fn();
@@ -14,6 +14,7 @@ it.each([
   const run = jest
     .fn<() => Promise<void>>()
     .mockRejectedValueOnce(new RuntimeError('START_DEADLINE', 'no quorum'))
+    .mockRejectedValueOnce(new MetaError('UNAVAILABLE', 'the leader has changed', { next: 'unknown' }))
     .mockRejectedValue(new MetaError('FAILED', 'fsync'));
   const stopped = supervise(run, { clock, logger, signal: new AbortController().signal, hasStarted: () => hasStarted });
   expect(release).not.toHaveBeenCalled();

@@ -41,8 +41,8 @@ export interface ClusterBrokerOptions
    */
   readonly peerTls?: { readonly ca: string; readonly cert: string; readonly key: string } | false | undefined;
   /**
-   * How long a startup step may wait without progress, for example for the peers. Default 60,000; minimum 1,000.
-   * Setting: `start.deadline`.
+   * How long a step of the first start may wait without progress, for example for the peers. A node that rejoins has
+   * no limit. Default 60,000; minimum 1,000. Setting: `start.deadline`.
    */
   readonly startTimeoutMs?: number | undefined;
   /** Aborts the startup, or closes the running broker. Default: none. */

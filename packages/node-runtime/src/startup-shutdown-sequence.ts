@@ -36,6 +36,8 @@ export interface StartupShutdownSequenceOptions {
 
 export interface StepOptions {
   readonly deadlineMs?: number;
+  /** Overrides the sequence's `hasDeadline`, for a step whose caller repeats it. */
+  readonly hasDeadline?: boolean;
   /** Advice for the operator if the step times out. */
   readonly hint?: string;
   /** Abandons the step when it aborts, for example because a dependency has stopped. */
@@ -54,6 +56,8 @@ interface OpenStep {
 }
 
 export class StartupShutdownSequence implements AsyncDisposable {
+  /** While this is false, a step that misses its deadline is logged with its hint, and keeps running. */
+  hasDeadline = true;
   readonly #options: StartupShutdownSequenceOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
@@ -224,12 +228,17 @@ export class StartupShutdownSequence implements AsyncDisposable {
     });
   }
 
+  /** Resolves when the steps that have not returned so far, such as abandoned ones, have done so. */
+  async whenFinished(): Promise<void> {
+    await Promise.all(this.#unfinished.keys());
+  }
+
   /** Waits for abandoned steps. A step that ignores its signal also fails soon, because its dependencies are closed. */
   async #awaitAbandoned(): Promise<void> {
     if (this.#unfinished.size === 0) return;
     const names = [...this.#unfinished.values()].join(', ');
     this.#activity = `waiting for ${names} to finish`;
-    if ((await waitAtMost(this.#clock, ABANDONED_WAIT_MS_MAX, Promise.all(this.#unfinished.keys()))) === 'late')
+    if ((await waitAtMost(this.#clock, ABANDONED_WAIT_MS_MAX, this.whenFinished())) === 'late')
       this.#log.warn(`${names}: abandoned, and still running after ${ABANDONED_WAIT_MS_MAX} ms`);
   }
 
@@ -255,7 +264,10 @@ export class StartupShutdownSequence implements AsyncDisposable {
         }
         const noted = this.#reportedText === undefined ? '' : ` (${this.#reportedText})`;
         const why = progress?.text === undefined ? ` within ${deadlineMs} ms` : `: no progress for ${deadlineMs} ms`;
-        abandon(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
+        const text = `${notDone}${why}${noted}${hint}`;
+        if (options.hasDeadline ?? this.hasDeadline) return abandon(new RuntimeError('START_DEADLINE', text));
+        this.#log.warn(`this node keeps waiting: ${text}`);
+        timer = this.#clock.setTimer(deadlineMs, onDeadline);
       };
       const onShutdown = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: shutdown was requested`));
       const onStepAborted = () =>

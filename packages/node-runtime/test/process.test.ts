@@ -322,6 +322,22 @@ describe('StartupShutdownSequence', () => {
     expect(order).toEqual(['-two', '-two again', '-one']);
   });
 
+  it('without a deadline, logs the hint of a late step, and abandons only a step that asks for it', async () => {
+    const clock = new ManualClock();
+    const warnings: unknown[] = [];
+    const log = { ...nullLogger, warn: (text: unknown) => void warnings.push(text) };
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock, log });
+    steps.hasDeadline = false;
+    const slow = () => new Promise((resolve) => clock.setTimer(1500, () => resolve('done')));
+    const waiting = steps.step({ name: 'meta' }, { hint: 'Start the other nodes' }, slow);
+    await clock.advanceAndSettle(1500);
+    expect(await waiting).toBe('done');
+    expect(warnings).toEqual(['this node keeps waiting: the meta did not start within 1000 ms. Start the other nodes']);
+    const attempt = steps.step({ name: 'broker' }, { hasDeadline: true }, slow).catch((error: unknown) => error);
+    await clock.advanceAndSettle(1500);
+    expect(await attempt).toMatchObject({ code: 'START_DEADLINE' });
+  });
+
   it('abandons a step at its deadline, reports what it waited for, and closes a late result', async () => {
     const clock = new ManualClock();
     const steps = new StartupShutdownSequence({ deadlineMs: 60_000, clock });

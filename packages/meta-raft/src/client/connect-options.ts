@@ -159,7 +159,7 @@ export function resolveEtcdOptions(given: ConnectEtcdOptions): ResolvedEtcdOptio
   };
 }
 
-export function milliseconds(name: string, value: number): number {
-  if (Number.isFinite(value) && value >= 1 && value <= TIMEOUT_MS_MAX) return value;
-  throw new MetaError('INVALID', `${name} is ${value}. It must be from 1 to ${TIMEOUT_MS_MAX} milliseconds.`);
+export function milliseconds(name: string, value: number, msMax = TIMEOUT_MS_MAX): number {
+  if (Number.isFinite(value) && value >= 1 && value <= msMax) return value;
+  throw new MetaError('INVALID', `${name} is ${value}. It must be from 1 to ${msMax} milliseconds.`);
 }

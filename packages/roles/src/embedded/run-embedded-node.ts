@@ -28,6 +28,8 @@ export interface EmbeddedNodeOptions {
   /** Requests a graceful shutdown. */
   readonly signal: AbortSignal;
   readonly onReady: (node: EmbeddedNode) => void;
+  /** Whether the application's first start is over. Nobody waits for a later one, so that has no deadline. */
+  readonly hasStarted: () => boolean;
 }
 
 /** Resolves when the node has closed after the signal. Rejects, also after closing, if the node fails. */
@@ -70,14 +72,15 @@ export async function runEmbeddedNode(options: EmbeddedNodeOptions): Promise<voi
   if (stop.signal.reason?.kind === 'failure') throw stop.signal.reason.error;
 }
 
-async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promise<void> {
+async function serve(node: Node, { host, onReady, hasStarted }: EmbeddedNodeOptions): Promise<void> {
   const { steps } = node;
+  steps.hasDeadline = !hasStarted();
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, refuseQuery));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) =>
     runsRole(node, 'meta') ? startMetaRole(node, rpc, signal) : connectMetaRole(node, signal),
   );
   await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
-  const journal = await steps.step(STEPS.journal, {}, () => startJournalRole(node, meta, rpc));
+  const journal = await steps.step(STEPS.journal, {}, (signal) => startJournalRole(node, meta, rpc, { signal }));
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta, { signal, journal }),
   );
@@ -97,9 +100,9 @@ async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promis
  * Fails the startup if the broker is still on standby at the deadline. A server may stand by forever, but an
  * application is waiting for its start to complete.
  */
-function limitStandby({ clock, config, context, health }: Node) {
+function limitStandby({ clock, config, context, health, steps }: Node) {
   return clock.setTimer(config.start.deadline_ms, () => {
-    if (health.standsBy !== undefined)
+    if (steps.hasDeadline && health.standsBy !== undefined)
       context.fail(new RuntimeError('START_DEADLINE', `this node could not join the brokers: ${health.standsBy}`));
   });
 }

@@ -72,10 +72,24 @@ export async function readStanding(config: Config, processId: string): Promise<S
   );
 }
 
-export async function readRaftIdentity(dataPath: string): Promise<DirectoryState['raft']> {
+interface RaftIdentity extends NonNullable<DirectoryState['raft']> {
+  /** Whether it has met a member that is no founder, or is one itself. */
+  readonly hasGrown?: boolean;
+}
+
+export async function readRaftIdentity(dataPath: string): Promise<RaftIdentity | undefined> {
   try {
-    const { agreed, cluster_id: clusterId } = JSON.parse(await readFile(join(dataPath, 'meta', 'meta.json'), 'utf8'));
-    return { isAgreed: agreed === true, clusterId: typeof clusterId === 'string' ? clusterId : undefined };
+    const {
+      agreed,
+      cluster_id: clusterId,
+      joined,
+      peers,
+    } = JSON.parse(await readFile(join(dataPath, 'meta', 'meta.json'), 'utf8'));
+    return {
+      isAgreed: agreed === true,
+      clusterId: typeof clusterId === 'string' ? clusterId : undefined,
+      hasGrown: joined === true || peers !== undefined,
+    };
   } catch (error) {
     // A damaged file may have held a cluster id, so assume that the founders have agreed. The metadata service reports
     // the damage.

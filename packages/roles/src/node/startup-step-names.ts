@@ -41,6 +41,7 @@ export const STEPS = {
     name: 'broker',
     waitsFor: 'waiting for the message storage, the metadata, the other brokers or a plug-in',
   },
+  retry: { number: 6, name: 'retry', waitsFor: 'waiting for the previous start of the broker to end' },
   ready: {
     number: 7,
     name: 'ready',

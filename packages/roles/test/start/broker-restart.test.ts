@@ -11,11 +11,11 @@ import { MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { createMetrics, Health, loadConfig, StartupShutdownSequence } from '@robustmq/node-runtime';
-import { systemClock as clock } from '@robustmq/stdx/clock';
+import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { eventually } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
+import { LevelShardStorage, MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEYS } from '../../src/broker-election/claim-record.js';
@@ -240,6 +240,7 @@ it('uses access rules that were loaded while it started', async () => {
 it.each([
   ['storage does not answer in time', new StorageError('UNAVAILABLE', 'journal node 3 did not answer within 5000 ms')],
   ['the metadata does not know any more what it did', new MetaError('FORGOTTEN', 'no longer known')],
+  ['the outcome of a write is unknown', new StorageError('UNKNOWN_OUTCOME', 'the journal node has died')],
 ])('restarts when %s', async (_what, failure) => {
   jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockRejectedValueOnce(failure);
   const serving = await nodeThatServes();
@@ -303,6 +304,42 @@ it('restarts after a long standby, even if it failed before', async () => {
   await serving.replace('one that ends');
   await served;
   expect((await subscribe(serving.node)).answer).toBe(1);
+});
+
+it('releases the claim when an attempt misses its deadline, and tries again once that attempt has ended', async () => {
+  const serving = new ServingNode(await newDirectory(), SETTINGS);
+  const clock = new ManualClock();
+  const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock });
+  Object.assign(serving.node, { steps: Object.assign(steps, { hasDeadline: false }) });
+  let end: (() => void) | undefined;
+  opened.push(() => end?.());
+  const claim = jest.spyOn(MemoryShardStorage.prototype, 'claim');
+  jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockImplementationOnce(
+    () =>
+      new Promise((_, reject) => {
+        end = () => reject(new StorageError('CLOSED', 'closed'));
+      }),
+  );
+  const served = serving.serve();
+  await eventually(() => expect(end).toBeDefined());
+  await eventually(async () => {
+    await clock.advanceAndSettle(1000);
+    expect(steps.inWords).toBe('starting retry; the broker did not start within 1000 ms');
+  });
+  expect(JSON.parse(String((await serving.meta.get(CLAIM_KEYS.claim))?.value))).toMatchObject({ left: true });
+  expect(claim).toHaveBeenCalledTimes(1);
+  end?.();
+  await served;
+  expect((await subscribe(serving.node)).answer).toBe(1);
+});
+
+it('reports the verification of LevelDB as progress', async () => {
+  const [directory, set] = [await newDirectory(), [...SETTINGS, 'storage.type=level']];
+  await (await LevelShardStorage.open({ directory: join(directory, 'level') })).close();
+  const serving = new ServingNode(directory, set);
+  const progress = jest.spyOn(serving.node.steps, 'progress');
+  await serving.serve();
+  expect(progress).toHaveBeenCalledWith(`verifying ${join(directory, 'level')}, file 1 of 1`);
 });
 
 it('exits if the error persists', async () => {

@@ -51,6 +51,20 @@ it('startup does not fail if another broker takes over before this one is ready'
   await reportReady(node, registration);
 });
 
+it('a member of a cluster waits for a failing health check without a limit, and names it', async () => {
+  const clock = new ManualClock();
+  const node = { ...createNode().node, clock };
+  node.steps.hasDeadline = false;
+  let isElected = false;
+  node.health.bind('metadata', () => (isElected ? { ok: true } : { ok: false, reason: 'no leader is known' }));
+  const ready = reportReady(node, { update: async () => {} } as unknown as NodeRegistration).then(() => 'ready');
+  expect(await Promise.race([ready, clock.advanceAndSettle(90_000)])).toBeUndefined();
+  expect(node.steps.waitingFor).toBe('metadata: no leader is known');
+  isElected = true;
+  await clock.advanceAndSettle(1_000);
+  expect(await ready).toBe('ready');
+});
+
 it('waits while the other nodes hold an election', async () => {
   const clock = new ManualClock();
   const { node: base, warnings } = createNode();
