@@ -76,7 +76,7 @@ export async function bundlePlantedServer({ folder, version }) {
   return await bundleApp('robust-server', { outfile: join(folder, 'robust-server-planted.mjs'), version, plugins });
 }
 
-/** Bundles a server into one file, which is all that a simulated machine can load. Returns its path. */
+/** Bundles a server into one file, with its bridges. Returns its path. */
 export async function bundleApp(app, { outfile, version, plugins = [] }) {
   if (existsSync(outfile)) return outfile;
   await build({
@@ -84,7 +84,7 @@ export async function bundleApp(app, { outfile, version, plugins = [] }) {
     entryPoints: [join(root, 'apps', app, 'src/main.ts')],
     outfile,
     define: { ...BUNDLED.define, __ROBUSTMQ_VERSION__: JSON.stringify(version), __ROBUSTMQ_PAGES__: '[]' },
-    external: [...BUNDLED.external, '@robustmq/bridges', '@robustmq/kafka-server'],
+    external: [...BUNDLED.external, '@robustmq/kafka-server'],
     plugins: [nativeIn('native'), lazyBuiltins, ...plugins],
   });
   return outfile;

@@ -20,7 +20,8 @@ export async function builtReleases(folder, { rebuilds }) {
   if (!existsSync(bundle)) {
     if (rebuilds)
       execFileSync(process.execPath, [join(root, 'scripts/bootstrap.mjs'), 'build'], { stdio: ['ignore', 2, 2] });
-    copyFileSync(join(root, 'apps/robust-server/dist/robust-server.mjs'), bundle);
+    for (const file of ['bridges.mjs', 'robust-server.mjs'])
+      copyFileSync(join(root, 'apps/robust-server/dist', file), join(folder, file));
   }
   const metaOnly = await bundleApp('meta-only', { outfile: join(folder, 'meta-only.mjs'), version });
   const recorded = previousRelease(root);

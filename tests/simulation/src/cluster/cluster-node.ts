@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   - No process ends with an internal error.
-//   - A server exits only if it is stopped, lacks its peers, or has a reason to be refused.
+//   - A server exits only if it is stopped, has a reason to be refused, or misses the deadline of its first start.
 //   - A graceful shutdown ends in time.
 
 import { OVERWRITE_RELEASED_MEMORY } from '../released-memory.js';
@@ -15,7 +15,7 @@ import { spawn } from './runtime/program.js';
 
 export type Role = 'meta' | 'journal' | 'broker';
 export type App = 'robust-server' | 'meta-only' | 'broker-only';
-type Bundles = Pick<Release, 'bundle' | 'metaOnly'>;
+type Bundles = Pick<Release, 'bundle' | 'metaOnly'> & Partial<Pick<Release, 'isEarlier'>>;
 export type Settings = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 /** What a node takes from its cluster. */
@@ -25,6 +25,8 @@ export interface NodeDeps {
   readonly settingsOf: (node: ClusterNode) => { readonly own: Settings; readonly shared: Settings };
   /** The number of faults in progress. */
   readonly activeFaults: () => number;
+  /** Whether the last release runs beside the one under test. */
+  readonly hasTwoReleases: boolean;
 }
 
 export interface CommandOptions {
@@ -128,10 +130,16 @@ export class ClusterNode {
     if (this.#holds > 0 || this.isRunning) return;
     const { run } = this.#deps;
     const globals = this.globals?.(() => server) ?? {};
-    const server: SimProcess = this.#spawn({ args: ['start'], globals });
-    server.onLine = (line) => run.say(this.name, line);
+    const program = this.program();
+    const server: SimProcess = this.#spawn({ args: ['start'], globals }, program);
+    let hasDeadline = !this.#wasInCluster();
+    server.onLine = (line) => {
+      run.say(this.name, line);
+      if (line.includes('metadata service ready')) hasDeadline = false;
+    };
+    const mayGiveUp = () => hasDeadline || (program.isEarlier === true && this.#deps.hasTwoReleases);
     this.server = server;
-    void server.exited.then((exit) => this.#onExit(server, exit));
+    void server.exited.then((exit) => this.#onExit(server, exit, { mayGiveUp: mayGiveUp() }));
   }
 
   /** Ends the server, and keeps it from starting until the result is called. */
@@ -224,7 +232,12 @@ export class ClusterNode {
     return (await this.health())?.status === 'ready';
   }
 
-  #spawn(invocation: Invocation): SimProcess {
+  #wasInCluster(): boolean {
+    if (!this.has('meta')) return this.readJson('metadata-members.json') !== undefined;
+    return this.readJson<{ cluster_id?: string }>('meta/meta.json')?.cluster_id !== undefined;
+  }
+
+  #spawn(invocation: Invocation, { bundle, metaOnly = bundle }: Bundles = this.program()): SimProcess {
     const own = { ...this.#deps.settingsOf(this).own, ...this.settings, ...(this.hasFile && { config: CONFIG_FILE }) };
     const variables = Object.entries(own).map(([key, value]) => [
       `ROBUSTMQ_${key.replaceAll('.', '__').toUpperCase()}`,
@@ -237,7 +250,6 @@ export class ClusterNode {
       plantedFault: this.#deps.run.plantedFault,
       [SELECTED_APP]: this.app,
     };
-    const { bundle, metaOnly = bundle } = this.program();
     const file = this.app === 'meta-only' ? metaOnly : bundle;
     return spawn(this.machine, file, { ...invocation, globals, env: Object.fromEntries(variables) });
   }
@@ -256,12 +268,12 @@ export class ClusterNode {
     this.start();
   }
 
-  #onExit(server: SimProcess, exit: Exit): void {
+  #onExit(server: SimProcess, exit: Exit, { mayGiveUp }: { readonly mayGiveUp: boolean }): void {
     const { run } = this.#deps;
     const isUnasked = this.#holds === 0 && typeof exit === 'number' && exit !== EXIT.terminated;
     if (isUnasked && exit !== EXIT.ok) {
       run.tell(this.name, `exits with ${exit}: ${lastWords(server)}`);
-      if (exit !== EXIT.unavailable && !this.mayBeRefused && !isShutdownTimeout(server))
+      if (!(exit === EXIT.unavailable && mayGiveUp) && !this.mayBeRefused && !isShutdownTimeout(server))
         run.violate(`${this.name} exits with ${exit}: ${lastWords(server)}`);
     }
     if (exit === EXIT.internal) run.violate(`${this.name} has an internal error: ${lastWords(server)}`);

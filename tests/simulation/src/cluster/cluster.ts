@@ -84,7 +84,12 @@ export class Cluster {
     const name = `${roles.length === 1 ? roles[0] : 'node'}${number}`;
     const prng = this.run.prng.fork(`releases of ${name}`);
     const program = () => prng.pick(this.layout.releases);
-    const deps = { run: this.run, settingsOf: this.#settingsOf, activeFaults: () => this.activeFaults };
+    const deps = {
+      run: this.run,
+      settingsOf: this.#settingsOf,
+      activeFaults: () => this.activeFaults,
+      hasTwoReleases: this.layout.releases.length > 1,
+    };
     const node = new ClusterNode(deps, { name, address: this.newAddress(), roles, program });
     this.#explicitIds.set(node, number);
     this.nodes.push(node);

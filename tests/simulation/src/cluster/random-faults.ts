@@ -3,6 +3,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { ClusterJob } from '../simulator.mjs';
+import { bridgeSettings, startBridgeTarget, startScraping } from './bridges.js';
 import { expectConfiguredLinks } from './broker-links.js';
 import { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
@@ -20,7 +21,9 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
   const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults?.map(faultNamed));
   const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
   const { ids, directLink } = plan;
+  const hasBridges = releases.length === 1; // a scrape can end a node of the last release that has a bridge
   const settings = {
+    ...(hasBridges && bridgeSettings(['a', 'b'])),
     'mqtt.cluster.message_shards': plan.messageShards,
     ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
   };
@@ -43,11 +46,14 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
     await install({ cluster, node });
   }
 
+  const target = startBridgeTarget(cluster);
+  startScraping(cluster);
   await form(cluster);
   await expectConfiguredLinks(cluster);
   const traffic = new Traffic(cluster, { restores: episodes.some(({ main }) => main.fault.startsWith('restore')) });
   const nemesis = new Nemesis(cluster, traffic);
   await Promise.all([traffic.start(CLIENTS), traffic.addIntruder()]);
+  if (hasBridges) await run.expect('a bridge delivers', () => target.requests() > 0, NOTICED_MS);
   const connected = new ConnectedSubscribers({ cluster, traffic });
   for (const episode of episodes) {
     await run.pause(3_000);

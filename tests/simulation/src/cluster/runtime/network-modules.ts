@@ -192,6 +192,10 @@ export function networkModules(owner: SimProcess) {
     tls: { ...tls, connect: () => new Socket(owner, {}).destroy(systemError('ECONNRESET', 'connect', 'TLS')) },
     http: {
       STATUS_CODES: http.STATUS_CODES,
+      // Each request has a connection of its own.
+      Agent: class {
+        destroy(): void {}
+      },
       createServer: createHttpServer,
       request,
       get: (...args: Parameters<typeof request>) => request(...args).end(),

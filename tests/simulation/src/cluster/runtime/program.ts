@@ -2,11 +2,12 @@
 // are the globals of Node, so that each call has its own module state.
 
 import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { runInThisContext } from 'node:vm';
 import type { Machine, SimProcess } from './machine.js';
 import { type Invocation, type NodeEnvironment, nodeEnvironment, PROGRAM_PATH } from './node-environment.js';
 
-type Compiled = (globals: object, require: NodeEnvironment['require'], meta: object) => Promise<void>;
+type Compiled = (globals: object, require: NodeEnvironment['require'], meta: object) => Promise<unknown>;
 
 /** The time from exec() until the first line of a program runs. */
 const START_MS = [50, 150] as const;
@@ -18,22 +19,34 @@ export function spawn(machine: Machine, file: string, invocation: Invocation): S
   const process = machine.newProcess();
   process.schedule(process.prng.between(...START_MS), 'script', () => {
     const { globals, require } = nodeEnvironment(process, invocation);
-    const program = compiled.get(file) ?? compile(file, Object.keys(globals));
-    compiled.set(file, program);
-    program(globals, require, { url: `file://${PROGRAM_PATH}` }).catch((error) => process.onUncaught(error));
+    const exportsOf = new Map<string, Promise<unknown>>();
+    const run = (path: string): Promise<unknown> => {
+      const program = compiled.get(path) ?? compile(path, Object.keys(globals));
+      compiled.set(path, program);
+      const exports = exportsOf.get(path) ?? program(globals, load, { url: `file://${PROGRAM_PATH}` });
+      exportsOf.set(path, exports);
+      return exports;
+    };
+    // The bridges are a bundle beside the program.
+    const load = (id: string): unknown => (/^\.\/.*\.mjs$/.test(id) ? run(join(dirname(file), id)) : require(id));
+    run(file).catch((error) => process.onUncaught(error));
   });
   return process;
 }
 
 /**
- * A bundle has static imports only in its banner, one on each line. It keeps the names of its functions, so a
+ * A bundle has static imports only of Node's modules, and exports only at its end. It keeps the names of its functions, so a
  * simulation that calls the broker's own methods can wrap startBroker().
  */
 function compile(file: string, globals: readonly string[]): Compiled {
   const body = readFileSync(file, 'latin1')
     .replace(
-      /^import (\{.*\}) from ('.*');$/gm,
-      (_, names, id) => `const ${names.replaceAll(' as ', ': ')} = __load(${id});`,
+      /(?<=^|[;}])import\s*(\{[\w$,\s]*\}|[\w$]+)\s*from\s*(['"]node:[\w/]+['"]);/gm,
+      (_, names, id) => `const ${names.replace(/\sas\s/g, ': ')} = __load(${id});`,
+    )
+    .replace(
+      /\bexport\{([\w$,\s]*)\};\s*$/,
+      (_, names) => `return {${names.replace(/([\w$]+)\s+as\s+([\w$]+)/g, '$2:$1')}};`,
     )
     .replace(/(?<![.#\w$])import\.meta\./g, '__meta.')
     .replace(/(?<![.#\w$]|async )import\(/g, '__import(');
