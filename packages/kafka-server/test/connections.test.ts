@@ -359,7 +359,7 @@ describe('the response budget', () => {
   it('has room for other responses while unread records make fetches wait', async () => {
     await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 8_000_000 } });
     await server.publish(Array(4).fill('sensors/1'), 'x'.repeat(300_000));
-    const clients = Array.from({ length: 12 }, () => Object.assign(server.connect(), { isReading: false }));
+    const clients = Array.from({ length: 20 }, () => Object.assign(server.connect(), { isReading: false }));
     const counts = [];
     for (const client of clients) counts.push((await client.fetch(0)).offsets.length);
     expect([counts[0], counts.at(-1)]).toEqual([3, 0]);
@@ -368,4 +368,35 @@ describe('the response budget', () => {
     expect((await other.request(DescribeGroups, { groups: names })).groups).toHaveLength(40);
     expect(server.metric('kafka_buffered_bytes')).toBeLessThan(8_000_000);
   });
+
+  it('answers a consumer at once while a hundred others read nothing', async () => {
+    await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 4_000_000 } });
+    await server.publish(Array(100).fill('sensors/1'), 'x'.repeat(2000));
+    const stalled = Array.from({ length: 100 }, () => Object.assign(server.connect(), { isReading: false }));
+    await Promise.all(stalled.map((client) => client.fetch(0)));
+    const healthy = server.connect();
+    const offsets: number[] = [];
+    for (let round = 0; round < 100; round++) offsets.push(...(await healthy.fetch(offsets.length)).offsets);
+    expect(offsets).toEqual([...Array(100).keys()]);
+    await server.mqtt.advance(10_000);
+    expect((await healthy.fetch(0)).offsets).toHaveLength(100);
+  });
+});
+
+it('large incomplete requests share a limit, and small ones are still answered', async () => {
+  await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 1_000_000 } });
+  const incomplete = Buffer.alloc(600_000);
+  incomplete.writeInt32BE(700_000);
+  const begin = async () => {
+    const client = server.connect();
+    await list(client);
+    await server.mqtt.idle();
+    client.send(incomplete);
+    return client;
+  };
+  const clients = [await begin(), await begin(), await begin()];
+  expect(clients.map(({ isClosed }) => isClosed)).toEqual([false, false, true]);
+  expect(await list(server.connect())).toHaveLength(2);
+  clients[0]?.send(Buffer.alloc(1)); // closes it too, which frees its memory
+  expect((await begin()).isClosed).toBe(false);
 });

@@ -16,7 +16,7 @@ export const DEFAULT_LIMITS = {
   fetchBytesMax: 4 * MiB,
   /** The stored bytes that one Fetch examines. */
   scanBytesMax: 8 * MiB,
-  /** All responses that have not left the process. */
+  /** All responses that have not left the process. Unanswered requests may take as much again. */
   bufferedBytesMax: 128 * MiB,
 };
 
@@ -28,4 +28,6 @@ export interface Runtime {
   readonly limits: Limits;
   readonly stats: KafkaStats;
   readonly budget: ResponseBudget;
+  /** Separate, so that incomplete requests make no fetch wait. */
+  readonly requestBudget: Pick<ResponseBudget, 'resize'>;
 }
