@@ -69,7 +69,7 @@ it('a complete body is read after its connection has closed, as after a slow log
       .resume();
     const [request] = await once(server, 'request');
     await new Promise((resolve) => request.once('close', resolve));
-    return String(await readBody(request));
+    return String(await readBody(request, { grow: () => {} }));
   };
   try {
     expect(await bodyOf(4)).toBe('last');

@@ -93,3 +93,27 @@ it('says with a code that the version of a node lacks a query', async () => {
   const { missing } = await clientsOf(new ClusterNodes({ config, tls: undefined, clock: new ManualClock() }, earlier));
   expect(missing).toMatchObject([{ node: 1, failure: 'unsupported' }]);
 });
+
+it('a brief query does not wait for a silent node, which is skipped once its query has timed out', async () => {
+  const clock = new ManualClock();
+  const nodes: Pick<ClusterNodes, 'local' | 'list' | 'ask' | 'isRegistered'> = {
+    local: 1,
+    list: async () => [1, 2].map((nodeId) => ({ nodeId, addresses: {} })),
+    isRegistered: () => true,
+    ask: ({ nodeId }) =>
+      nodeId === 1 ? Promise.resolve({}) : pause(clock, 2000).then(() => Promise.reject(new Error('timed out'))),
+  };
+  const cluster = new PeerQueryFanOut(clock, () => nodes as ClusterNodes); // it uses no other member
+  const results: unknown[] = [];
+  const ask = () => cluster.queryBriefly('topic', { name: 't' }, 250).then((result) => results.push(result));
+  const first = ask();
+  await clock.advanceAndSettle(0);
+  await clock.advanceAndSettle(250);
+  await first;
+  await clock.advanceAndSettle(1750);
+  await ask();
+  expect(results).toEqual([
+    { answers: [{ node: 1 }], missing: [{ node: 2, reason: 'no response within 250 ms' }] },
+    { answers: [{ node: 1 }], missing: [{ node: 2, reason: 'timed out' }] },
+  ]);
+});

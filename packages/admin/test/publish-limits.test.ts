@@ -1,3 +1,4 @@
+import { connect } from 'node:net';
 import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { until } from '@robustmq/stdx/internal/waits';
@@ -59,4 +60,42 @@ it('refuses a publish while 56 are in progress, and still answers other requests
   release();
   expect(new Set((await Promise.all(waiting)).map(({ status }) => status))).toEqual(new Set([200]));
   expect([(await publish(api)).status, started.mock.calls.length]).toEqual([200, 57]);
+});
+
+it('large bodies share a part of the memory, and small ones always pass', async () => {
+  const memory = { limitBytes: 32 * 100_000 };
+  await using api = await DashboardFixture.start({ prepare: (node) => Object.assign(node, { memory }) });
+  await api.logIn();
+  const started = jest.spyOn(api.broker.running, 'publishAndReport');
+  const device = await api.broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
+  await device.subscribe('valve', { qos: 1 });
+  const release = api.broker.holdAppends();
+  const large = { payload: 'x'.repeat(99_950) };
+  const waiting = publish(api, large);
+  await until(() => started.mock.calls.length === 1);
+  const refused = await publish(api, { ...large, topic: 'other' });
+  const small = await publish(api, { topic: 'in/#/valid' }); // it is read, and then needs no storage
+  release();
+  expect([refused.status, small.status, (await waiting).status]).toEqual([429, 400, 200]);
+  expect((await publish(api, large)).status).toBe(200);
+});
+
+it.each([
+  ['are all run', 'valve', 10],
+  ['end at the first that is refused', 'in/#/valid', 4],
+])('pipelined publishes of a caller that has left %s', async (_, fifthTopic, published) => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const device = await api.broker.connect();
+  await device.subscribe('valve');
+  const { host, hostname, port } = new URL(api.url(''));
+  const requests = Array.from({ length: 10 }, (_, i) => {
+    const body = JSON.stringify({ topic: i === 4 ? fifthTopic : 'valve', payload: String(i) });
+    const headers = `host: ${host}\r\ncookie: ${api.cookie}\r\ncontent-type: application/json`;
+    return `POST /api/v2/publish HTTP/1.1\r\n${headers}\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
+  });
+  connect(Number(port), hostname).resume().end(requests.join(''));
+  for (let i = 0; i < published; i++) expect(String((await device.receive('publish')).payload)).toBe(String(i));
+  await statusesOf(5, () => publish(api, { topic: 'other' })); // round trips, in which the next would have run
+  expect(device.take()).toEqual([]);
 });

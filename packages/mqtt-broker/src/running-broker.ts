@@ -259,6 +259,11 @@ export class RunningBroker implements Broker {
     return this.#connections.deps.readScheduler.waiting;
   }
 
+  /** The client sockets of this process, including those that have not sent CONNECT. */
+  get socketCount(): number {
+    return this.#connections.sockets.size;
+  }
+
   get connectionCount(): number {
     return this.#connections.count;
   }

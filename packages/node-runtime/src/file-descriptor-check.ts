@@ -4,7 +4,7 @@ import { RuntimeError } from './errors.js';
 /**
  * File descriptors reserved for uses other than clients:
  *   - 512 for segment files;
- *   - 64 each for refused clients, health probes and authorizer requests;
+ *   - 64 each for refused clients, HTTP connections and authorizer requests;
  *   - 192 for logs, LevelDB, peers, storage backends and Node.js itself.
  */
 const RESERVED_DESCRIPTORS = 896;
@@ -14,6 +14,9 @@ const IMBALANCE_FACTOR = 1.25;
 
 /** The minimum limit that a node needs, regardless of the number of connections. */
 const LIMIT_MIN = 1024;
+
+/** Returns how many descriptors this process has for the sockets of clients. */
+export const descriptorsForClients = (): number => openFileLimit() - RESERVED_DESCRIPTORS;
 
 export interface FileDescriptorNeed {
   readonly maxConnections: number;

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { originForm } from '@robustmq/stdx/http-request-target';
@@ -9,8 +10,9 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Address, formatAddress } from './config/address.js';
 import type { Health } from './health.js';
-import { limitConnections } from './http-connection-limit.js';
+import { ConnectionLimit } from './http-connection-limit.js';
 import { skipProxyHeaders } from './http-proxy-header.js';
+import { type Exchange, RequestQueues } from './http-request-queues.js';
 import { createHttpServer, type DualProtocolServer, type HttpPem } from './http-tls.js';
 import { listenError } from './listen-error.js';
 import type { PrometheusMetrics } from './metrics.js';
@@ -38,6 +40,8 @@ export interface HttpServerDeps {
   readonly others?: HttpHandler;
   /** Runs before a built-in route, and sends the response itself if it rejects the request. */
   readonly refuses?: HttpHandler;
+  /** Returns how many file descriptors nothing else uses or has reserved. Default: none. */
+  readonly spareDescriptors?: () => number;
 }
 
 /**
@@ -53,8 +57,6 @@ export interface HttpServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** The limit on concurrent connections. file-descriptor-check.ts reserves this many descriptors. */
-const CONNECTIONS_MAX = 64;
 const HEADERS_MAX = 64;
 /** Large enough for a query string with a percent-encoded topic or client id of 65,535 bytes. */
 const HEADER_BYTES_MAX = 256 * 1024;
@@ -62,8 +64,6 @@ const HEADER_BYTES_MAX = 256 * 1024;
 const REQUEST_MS_MAX = 5000;
 /** The interval at which Node.js checks that timeout. Each check wakes an idle process. */
 const TIMEOUT_CHECK_MS = 2500;
-/** The limit on queued requests per connection. Few clients pipeline requests, and those send only a few. */
-const PIPELINED_MAX = 256;
 /** A client that does not read its response for this long is disconnected. */
 const IDLE_MS_MAX = 30_000;
 /** The grace period for in-flight responses when the server closes. */
@@ -82,10 +82,24 @@ export async function startHttpServer(
   { bind, tls, proxies = [] }: HttpServerOptions,
   deps: HttpServerDeps,
 ): Promise<HttpServer> {
-  const { log = nullLogger, clock = systemClock } = deps;
+  const { log = nullLogger, clock = systemClock, spareDescriptors = () => 0 } = deps;
   const routes = routesOf(deps, clock);
-  /** The unanswered requests of each connection, oldest first. */
-  const requestsByConnection = new Map<string, Exchange[]>();
+  const handlers = { ...deps, log };
+  const limitWarnings = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1 });
+  const connections = new ConnectionLimit({
+    spareDescriptors,
+    onFull: ({ remoteAddress: address }, max) =>
+      limitWarnings.log({ address }, `closed an HTTP connection because the limit of ${max} is reached`),
+  });
+  const queues: RequestQueues = new RequestQueues({
+    clock,
+    log,
+    connections,
+    respond: (exchange) =>
+      queues.running > connections.lastingMax && !pathOf(exchange.request).startsWith('/health/')
+        ? refuseAsBusy(exchange)
+        : respond(exchange, routes, handlers),
+  });
   const dualServer = createHttpServer(
     {
       requestTimeout: REQUEST_MS_MAX,
@@ -94,36 +108,21 @@ export async function startHttpServer(
       maxHeaderSize: HEADER_BYTES_MAX,
     },
     (request, response) => {
-      const { socket } = request;
       request.url = originForm(request.url);
-      const exchange = { socket, request, response, routes, others: deps.others, refuses: deps.refuses, log };
-      const connectionKey = connectionKeyOf(socket);
-      const queue = requestsByConnection.get(connectionKey);
-      if (queue === undefined) {
-        const newQueue = [exchange];
-        requestsByConnection.set(connectionKey, newQueue);
-        void respondInOrder(newQueue, clock).finally(() => requestsByConnection.delete(connectionKey));
-      } else if (queue.length < PIPELINED_MAX) queue.push(exchange);
-      else if (!socket.destroyed) {
-        log.warn(
-          { address: socket.remoteAddress },
-          `closed an HTTP connection with more than ${PIPELINED_MAX} pipelined requests`,
-        );
-        socket.destroy();
-      }
+      queues.add({ socket: request.socket, request, response });
     },
     tls,
   );
   const { server, useCertificate } = dualServer;
-  server.timeout = IDLE_MS_MAX;
-  const awaitingProxyHeader = skipProxyHeaders(server, { trusted: proxies, timeoutMs: REQUEST_MS_MAX, clock });
-  const limitWarnings = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1 });
-  limitConnections(server, {
-    max: CONNECTIONS_MAX,
-    isBusy: (socket) => requestsByConnection.has(connectionKeyOf(socket)),
-    onFull: ({ remoteAddress: address }) =>
-      limitWarnings.log({ address }, `closed an HTTP connection because the limit of ${CONNECTIONS_MAX} is reached`),
+  dualServer.setTimeout(IDLE_MS_MAX, (socket) => {
+    const { bytesRead } = socket;
+    // After a stall of this process, timers fire before the requests that have arrived meanwhile are read.
+    clock.setImmediate(() => {
+      if (socket.bytesRead === bytesRead && !queues.owesResponse(socket)) socket.destroy();
+    });
   });
+  const awaitingProxyHeader = skipProxyHeaders(server, { trusted: proxies, timeoutMs: REQUEST_MS_MAX, clock });
+  server.on('connection', (socket: Socket) => connections.accept(socket));
   server.maxHeadersCount = HEADERS_MAX;
   await listen(server, bind);
   const { port } = server.address() as AddressInfo; // a listening TCP server has an AddressInfo
@@ -188,49 +187,45 @@ function coalesced(route: Route, clock: Clock): Route {
   };
 }
 
-interface Exchange {
-  /** Stored separately, because an aborted request loses its reference to the socket. */
-  readonly socket: Socket;
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  readonly routes: ReadonlyMap<string, Route>;
-  readonly others: HttpHandler | undefined;
-  readonly refuses: HttpHandler | undefined;
-  readonly log: Logger;
-}
-
-/**
- * Handles the requests of one connection in order, yielding to the event loop between them. Stops when the connection
- * closes.
- */
-async function respondInOrder(exchanges: Exchange[], clock: Clock): Promise<void> {
-  for (let next = exchanges[0]; next !== undefined && !next.socket.destroyed; next = exchanges[0]) {
-    await respond(next);
-    await new Promise<void>((resolve) => clock.setImmediate(resolve));
-    exchanges.shift();
-  }
-}
-
 /** Resolves when the response has been written or the connection has closed. */
-async function respond({ socket, request, response, routes, others, refuses, log }: Exchange): Promise<void> {
+async function respond(
+  exchange: Exchange,
+  routes: ReadonlyMap<string, Route>,
+  { others, refuses, log }: Pick<HttpServerDeps, 'others' | 'refuses'> & { readonly log: Logger },
+): Promise<void> {
+  const { request, response } = exchange;
   const isDone = await (routes.has(pathOf(request)) ? refuses : others)?.(request, response);
   if (isDone) return;
   const hasBody = (request.headers['content-length'] ?? '0') !== '0' || 'transfer-encoding' in request.headers;
+  if (hasBody) response.shouldKeepAlive = false; // the body is never read
   const result = await routeRequest(request, routes).catch((error: unknown) => {
     log.error({ err: error, path: request.url }, 'an HTTP request failed');
     return json(500, { error: errorMessage(error) });
   });
-  response.writeHead(result.code, {
-    'content-type': result.type,
-    'content-length': Buffer.byteLength(result.body),
+  await send(exchange, result);
+}
+
+/** Answers in the format of the API's errors. Closing a connection with an unread body would reset it. */
+async function refuseAsBusy(exchange: Exchange): Promise<void> {
+  await finished(exchange.request.resume()).catch(() => {}); // REQUEST_MS_MAX ends the wait
+  const code = 'TOO_MANY_REQUESTS';
+  const detail = 'Not run: this node has too many HTTP requests in progress. Try again, or use fewer connections.';
+  const problem = { type: `urn:robustmq:error:${code}`, title: 'Too many requests', status: 429, detail, code };
+  await send(exchange, { ...json(429, problem), type: 'application/problem+json; charset=utf-8' });
+}
+
+async function send({ socket, request, response }: Exchange, { code, type, body }: RouteResponse): Promise<void> {
+  response.writeHead(code, {
+    'content-type': type,
+    'content-length': Buffer.byteLength(body),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-    ...(result.code === 405 ? { allow: 'GET, HEAD' } : {}),
-    ...(hasBody ? { connection: 'close' } : {}), // the body is never read
+    ...(code === 405 ? { allow: 'GET, HEAD' } : {}),
+    ...(code === 429 ? { 'retry-after': '1' } : {}),
   });
-  if (socket.destroyed) return;
+  if (!socket.writable) return;
   await new Promise<void>((resolve) => {
-    response.once('close', resolve).end(request.method === 'HEAD' ? undefined : result.body);
+    response.once('close', resolve).end(request.method === 'HEAD' ? undefined : body);
   });
 }
 
@@ -260,9 +255,6 @@ function listen(server: Server, bind: Address): Promise<void> {
     server.listen({ host: bind.host, port: bind.port, exclusive: true }, resolve);
   });
 }
-
-/** Identifies a connection by its remote address, which a TLS socket shares with the underlying TCP socket. */
-const connectionKeyOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 function closeWithin({ server, ...connections }: DualProtocolServer, clock: Clock): Promise<void> {
   return new Promise((resolve) => {

@@ -29,6 +29,8 @@ export interface DualProtocolServer {
   readonly server: Server;
   /** Replaces the certificate for new connections. */
   readonly useCertificate: (pem: HttpPem) => void;
+  /** Calls `onTimeout` instead of closing a connection that is inactive for this long, or for its keep-alive timeout. */
+  readonly setTimeout: (ms: number, onTimeout: (socket: Socket) => void) => void;
   readonly closeAllConnections: () => void;
   readonly closeIdleConnections: () => void;
 }
@@ -40,6 +42,7 @@ export function createHttpServer(options: ServerOptions, handler: RequestListene
     return {
       server,
       useCertificate: () => {},
+      setTimeout: (ms, onTimeout) => server.setTimeout(ms, onTimeout),
       closeAllConnections: () => server.closeAllConnections(),
       closeIdleConnections: () => server.closeIdleConnections(),
     };
@@ -65,6 +68,10 @@ export function createHttpServer(options: ServerOptions, handler: RequestListene
   return {
     server,
     useCertificate: (next) => secure.setSecureContext(next),
+    setTimeout: (ms, onTimeout) => {
+      server.setTimeout(ms, onTimeout);
+      secure.setTimeout(ms).on('timeout', onTimeout);
+    },
     closeAllConnections: () => {
       server.closeAllConnections();
       secure.closeAllConnections();

@@ -259,16 +259,6 @@ describe('the HTTP server', () => {
     await once(socket, 'close');
   });
 
-  it('closes a connection with too many pipelined requests', async () => {
-    const { server } = await start();
-    const socket = connect(server.address.port, '127.0.0.1')
-      .resume()
-      .on('error', () => {});
-    const closed = new Promise((resolve) => socket.once('close', resolve));
-    socket.write('GET /status HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(1000));
-    await closed;
-  });
-
   it('names the address when its port is in use', async () => {
     const squatter = createServer();
     await new Promise<void>((resolve) => squatter.listen({ host: '127.0.0.1', port: 0 }, resolve));

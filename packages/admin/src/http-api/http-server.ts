@@ -1,5 +1,6 @@
 import {
   bindFlag,
+  descriptorsForClients,
   enabledListeners,
   formatAddress,
   type HttpHandler,
@@ -95,6 +96,8 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     log.debug(`admin.token was not written: ${errorMessage(error)}`);
     return undefined;
   });
+  const hasKafka = config.kafka.bind !== 'off' || config.kafka.tls.bind !== 'off';
+  const descriptors = descriptorsForClients() - (hasKafka ? config.kafka.max_connections : 0);
   const deps = {
     log: log.child({ part: 'http' }),
     clock,
@@ -102,6 +105,8 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     metrics,
     ...nodeReports(node, cluster),
     others,
+    // By default, MQTT clients may have all that are not reserved. HTTP connections return theirs as these arrive.
+    spareDescriptors: () => descriptors - (node.facts.brokerInstance?.serving?.broker.socketCount ?? 0),
     refuses: protectedRoutes({
       config,
       token,

@@ -6,7 +6,9 @@ import { isIP } from 'node:net';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { OperationError } from '../operations/operation-error.js';
+import type { BodyReservation } from './request-limits.js';
 
+type BodyMemory = Pick<BodyReservation, 'grow'>;
 type Query = Readonly<Record<string, string | string[]>>;
 
 const BODY_BYTES_MAX = MiB;
@@ -47,8 +49,8 @@ export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: Incom
   });
 }
 
-/** Errors: UNSUPPORTED_MEDIA_TYPE, REQUEST_TOO_LARGE, INVALID_REQUEST. */
-export async function jsonBody(request: IncomingMessage, fieldsMax = FIELDS_MAX): Promise<unknown> {
+/** Errors: UNSUPPORTED_MEDIA_TYPE, REQUEST_TOO_LARGE, INVALID_REQUEST, TOO_MANY_REQUESTS. */
+export async function jsonBody(request: IncomingMessage, memory: BodyMemory, fieldsMax = FIELDS_MAX): Promise<unknown> {
   const { headers } = request;
   const isEmpty = headers['content-length'] === '0' || (!headers['content-length'] && !headers['transfer-encoding']);
   if (isEmpty) return {};
@@ -57,7 +59,7 @@ export async function jsonBody(request: IncomingMessage, fieldsMax = FIELDS_MAX)
       'UNSUPPORTED_MEDIA_TYPE',
       'The body must be JSON, with the header content-type: application/json.',
     );
-  const text = decodeBody(await readBody(request));
+  const text = decodeBody(await readBody(request, memory));
   checkStructure(text, fieldsMax);
   try {
     return JSON.parse(text);
@@ -66,28 +68,28 @@ export async function jsonBody(request: IncomingMessage, fieldsMax = FIELDS_MAX)
   }
 }
 
-/** Errors: REQUEST_TOO_LARGE, INVALID_REQUEST. */
-export async function readBody(request: IncomingMessage): Promise<Buffer> {
+/** Errors: REQUEST_TOO_LARGE, INVALID_REQUEST, TOO_MANY_REQUESTS. */
+export async function readBody(request: IncomingMessage, memory: BodyMemory): Promise<Buffer> {
   const tooLarge = () =>
     new OperationError('REQUEST_TOO_LARGE', `The body exceeds the limit of ${BODY_BYTES_MAX} bytes.`);
   if (Number(request.headers['content-length']) > BODY_BYTES_MAX) throw tooLarge();
   const chunks: Buffer[] = [];
   let bytes = 0;
+  const add = (chunk: Buffer): void => {
+    bytes += chunk.length;
+    if (bytes > BODY_BYTES_MAX) throw tooLarge();
+    memory.grow(chunk.length);
+    chunks.push(chunk);
+  };
   try {
-    // Keep the connection open if the body is too large, so that the client receives the error.
-    for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-      chunks.push(chunk);
-      bytes += chunk.length;
-      if (bytes > BODY_BYTES_MAX) break;
-    }
-  } catch {
+    // Keep the connection open if the body is refused, so that the client receives the error.
+    for await (const chunk of request.iterator({ destroyOnReturn: false })) add(chunk);
+  } catch (error) {
+    if (error instanceof OperationError) throw error;
     // The client has disconnected or timed out. Node then ends the iteration, but keeps what has arrived.
     if (!request.complete) throw new OperationError('INVALID_REQUEST', 'The body is incomplete.');
-    const rest: Buffer = request.read() ?? Buffer.alloc(0);
-    chunks.push(rest);
-    bytes += rest.length;
+    add(request.read() ?? Buffer.alloc(0));
   }
-  if (bytes > BODY_BYTES_MAX) throw tooLarge();
   return Buffer.concat(chunks);
 }
 

@@ -108,7 +108,7 @@ async function queryTopics(
   };
 }
 
-export async function getTopicDetails(cluster: PeerQueryFanOut, topic: string): Promise<Topic> {
+async function getTopicDetails(cluster: PeerQueryFanOut, topic: string): Promise<Topic> {
   const { answers, missing } = await cluster.query('topic', { name: topic });
   const newest = (field: 'last' | 'retained') => {
     const [message] = answers.flatMap((answer) => answer[field] ?? []).sort((a, b) => b.atMs - a.atMs);

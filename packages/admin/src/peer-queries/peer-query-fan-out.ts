@@ -18,7 +18,7 @@ import {
 } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nextTurn } from '@robustmq/stdx/pause';
+import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 
 /** How long an unresponsive node is skipped. */
@@ -30,6 +30,12 @@ const SKIP_MS = 5_000;
 const SHORT_TIMEOUT_MS = 500;
 
 type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs: number }>;
+
+interface QueryOptions {
+  readonly targets: 'brokers' | 'everybody' | number;
+  readonly timeoutMs?: number | undefined;
+  readonly waitMs?: number;
+}
 
 const byNode = (one: { readonly node: number }, other: { readonly node: number }): number => one.node - other.node;
 
@@ -62,11 +68,31 @@ export class PeerQueryFanOut {
   }
 
   /** `input` may differ per node. `targets` may be the id of one node. A query with its own `timeoutMs` skips no node. */
-  async query<Name extends QueryName>(
+  query<Name extends QueryName>(
     name: Name,
     input: Input<Name> | ((node: number) => Input<Name>),
-    targets: 'brokers' | 'everybody' | number = 'brokers',
+    targets: QueryOptions['targets'] = 'brokers',
     timeoutMs?: number,
+  ): Promise<ClusterResponses<QueryResult<Name>>> {
+    return this.#query(name, input, { targets, timeoutMs });
+  }
+
+  /**
+   * Queries the brokers, and reports a peer as missing if it has not responded after `waitMs`. It is skipped only once
+   * its query has timed out, because a healthy node is sometimes that late.
+   */
+  queryBriefly<Name extends QueryName>(
+    name: Name,
+    input: Input<Name>,
+    waitMs: number,
+  ): Promise<ClusterResponses<QueryResult<Name>>> {
+    return this.#query(name, input, { targets: 'brokers', waitMs });
+  }
+
+  async #query<Name extends QueryName>(
+    name: Name,
+    input: Input<Name> | ((node: number) => Input<Name>),
+    { targets, timeoutMs, waitMs }: QueryOptions,
   ): Promise<ClusterResponses<QueryResult<Name>>> {
     const nowMs = this.#clock.now();
     const suspected = name === 'node' ? [] : this.#skippedFor('any', nowMs);
@@ -79,10 +105,12 @@ export class PeerQueryFanOut {
     );
     const answers: (QueryResult<Name> & { readonly node: number })[] = [];
     const failed: MissingNode[] = [];
+    const pending = new Set<number>();
     const sentMs = this.#clock.now();
     const requests = targeted.map(async (target) => {
       const { nodeId: node } = target;
       if (silent.has(node)) return;
+      pending.add(node);
       try {
         const response = await nodes.ask(target, name, typeof input === 'function' ? input(node) : input, timeoutMs);
         // The response belongs to the same query. A local response needs no validation.
@@ -95,14 +123,18 @@ export class PeerQueryFanOut {
         const hasStopped = !nodes.isRegistered(node) && failure === 'unreachable' && reason.includes('ECONNREFUSED');
         if (!hasStopped) failed.push({ node, reason, ...(failure === 'unsupported' && { failure }) });
       }
+      pending.delete(node);
     });
-    await Promise.all(requests);
-    const isSoon = this.#clock.now() - sentMs < SHORT_TIMEOUT_MS;
+    const ended = Promise.all(requests).then(() => {
+      if (name === 'node') for (const { node } of answers) this.#skippedFor('any', nowMs).delete(node);
+      if (failed.length > 0 && this.#clock.now() - sentMs >= SHORT_TIMEOUT_MS) this.#skip(name, failed);
+    });
+    const local = requests[targeted.findIndex(({ nodeId }) => nodeId === nodes.local)];
+    await (waitMs === undefined ? ended : Promise.all([local, waitAtMost(this.#clock, waitMs, ended)]));
     await nextTurn(this.#clock); // yield, because the local query may have run in this event-loop iteration
-    if (name === 'node') for (const { node } of answers) this.#skippedFor('any', nowMs).delete(node);
-    if (!isSoon && failed.length > 0) this.#skip(name, failed);
+    const late = Array.from(pending, (node) => ({ node, reason: `no response within ${waitMs} ms` }));
     const skipped = targeted.flatMap(({ nodeId }) => silent.get(nodeId)?.missing ?? []);
-    return { answers: answers.sort(byNode), missing: [...failed, ...skipped].sort(byNode) };
+    return { answers: [...answers].sort(byNode), missing: [...failed, ...late, ...skipped].sort(byNode) };
   }
 
   /** Sends a command to one broker. Errors: RuntimeError USAGE if the node is unknown or rejects the command. */
