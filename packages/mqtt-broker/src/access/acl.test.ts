@@ -292,3 +292,12 @@ it('overlaps() returns whether any topic matches both filters', () => {
     expect(overlaps(one, other)).toBe(false);
   }
 });
+
+it('limits the cached verdicts of all clients together, and keeps those of a client with few topics', () => {
+  const rules = acl(['allow all #']);
+  const [modest, first] = [client('modest'), client('first')];
+  rules.mayPublish(modest, 'status');
+  for (const one of [first, ...Array.from({ length: 300 }, (_, i) => client(String(i)))])
+    for (let k = 0; k < 60; k++) rules.mayPublish(one, String(k).padEnd(1000, 'x'));
+  expect([[...rules.publishedBy(modest)], [...rules.publishedBy(first)]]).toEqual([['status'], []]);
+});
