@@ -1,6 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import { KiB } from './byte-size.js';
+import { getHeapStatistics } from 'node:v8';
+import { KiB, MiB } from './byte-size.js';
+
+/** V8's heap limit includes the young generation, which has this size under the launcher. */
+const YOUNG_BYTES = 96 * MiB;
 
 /** Returns the memory of the machine, or the lower limit of this process's container. */
 export function systemMemoryLimitBytes(): number {
@@ -8,6 +12,13 @@ export function systemMemoryLimitBytes(): number {
   const reported = process.constrainedMemory?.();
   const limit = reported === readCgroupV1('soft_limit_in_bytes') ? readCgroupV1('limit_in_bytes') : reported;
   return Math.min(totalmem(), limit || Number.POSITIVE_INFINITY);
+}
+
+/** The limit of V8's old generation. */
+export function heapLimitBytes(): number {
+  const [, given] = /.*--max.old.space.size=([1-9]\d*)/.exec(process.execArgv.join(' ')) ?? [];
+  const { heap_size_limit: total } = getHeapStatistics();
+  return given === undefined ? Math.max(total - YOUNG_BYTES, total / 4) : Number(given) * MiB;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -23,9 +24,9 @@ const BROKER = `import { createBroker } from ${built('mqtt-broker')};`;
 const OPEN_FILES_MAX = 1024;
 
 /** Returns the printed lines. Rejects unless the program exits by itself, with 0. */
-async function run(program: string): Promise<string[]> {
+async function run(program: string, nodeOptions = ''): Promise<string[]> {
   await writeFile(join(directory, 'app.mjs'), program);
-  const command = ['-c', `ulimit -n ${OPEN_FILES_MAX} && exec "$0" app.mjs`, process.execPath];
+  const command = ['-c', `ulimit -n ${OPEN_FILES_MAX} && exec "$0" ${nodeOptions} app.mjs`, process.execPath];
   const { stdout } = await promisify(execFile)('sh', command, { cwd: directory, timeout: 110_000 });
   return stdout.trim().split('\n');
 }
@@ -293,4 +294,33 @@ it('a StorageError keeps its name in a bundle', async () => {
   await promisify(execFile)(esbuild, [source, ...flags]);
   const program = `import { StorageError } from './errors.mjs'; console.log(new StorageError('CLOSED', '').name);`;
   expect(await run(program)).toEqual(['StorageError']);
+});
+
+describe('in a heap far below the memory of the machine', () => {
+  it.each([
+    ['retained messages', `await client.publishAsync(name.padStart(200, '0'), 'done', { qos: 1, retain: true });`],
+    ['persistent sessions', `await (await connect({ clientId: name, clean: false, properties })).endAsync();`],
+  ])(
+    'a broker with default limits refuses %s before the heap is full',
+    async (_, add) => {
+      const program = `${BROKER}
+      import { connectAsync } from ${JSON.stringify(createRequire(import.meta.url).resolve('mqtt'))};
+      const broker = await createBroker({ port: 0 });
+      const connect = (options) => connectAsync(broker.url, { protocolVersion: 5, reconnectPeriod: 0, ...options });
+      const properties = { sessionExpiryInterval: 3600 };
+      const client = await connect();
+      let next = 0;
+      const fill = async () => {
+        for (;;) {
+          const name = String(next++);
+          ${add}
+        }
+      };
+      const outcomes = await Promise.allSettled(Array.from({ length: 50 }, fill));
+      console.log([...new Set(outcomes.map(({ reason }) => reason.code))].join());
+      process.exit();`;
+      expect(await run(program, '--max-old-space-size=64')).toEqual([String(0x97)]);
+    },
+    120_000,
+  );
 });

@@ -32,7 +32,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   const policies = [...entries, ...declared];
   const options = { ...configured, streams: withDeadLetterStream(configured.streams, policies) };
   const { storages = {}, meta, sessionMeta, clock, logger, onProgress, batchSessionWrites } = deps;
-  const { limitReporter, cluster } = deps;
+  const { limitReporter, cluster, quotas } = deps;
   const { tenant, appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
   const storage = allStorages(deps.storage, { tenant, otherStorages: storages });
   const otherStorages = Object.keys(storages);
@@ -48,6 +48,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     clock,
     logger,
     limitReporter,
+    hasQuotas: () => quotas?.isEmpty === false,
     newBacklog,
     batchSessionWrites,
     onProgress,

@@ -2,6 +2,7 @@
 // docs/reference/limits.md lists both.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import { heapLimitBytes, systemMemoryLimitBytes } from '@robustmq/stdx/process-memory';
 import type { OptionsOf, SESSION_OPTIONS } from './option-tables.js';
 
 /** @internal */
@@ -22,6 +23,16 @@ export interface MemoryShares {
 
 /** What a node needs for its code, caches and garbage. */
 const BASE_BYTES = 256 * MiB;
+
+/** The shares assume a heap of at least half of the memory. Only the server's launcher sizes its heap that way. */
+export function embeddedMemoryBytes(): number {
+  return Math.min(systemMemoryLimitBytes(), 2 * heapLimitBytes());
+}
+
+/** Returns how many sessions fit into such a heap. At 3.4 KiB each, they leave about half of it to other state. */
+export function clientsWithin(memoryLimitBytes: number): number {
+  return Math.floor(memoryLimitBytes / (16 * KiB));
+}
 
 /** Each limit stays below the memory alarm, so that reaching it affects only its own kind of request. */
 export function memorySharesOf(

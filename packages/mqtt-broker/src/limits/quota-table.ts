@@ -88,6 +88,10 @@ export class QuotaTable implements ClientQuotaDeps {
     this.configure(quotas);
   }
 
+  get isEmpty(): boolean {
+    return this.#quotas.size === 0;
+  }
+
   get names(): string[] {
     return [...this.#quotas.keys()];
   }

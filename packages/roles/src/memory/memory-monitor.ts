@@ -3,14 +3,14 @@
 // or the number of connections that fit.
 
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { getHeapSpaceStatistics } from 'node:v8';
 import { measureMemory } from 'node:vm';
 import type { MemoryPressure } from '@robustmq/mqtt-broker';
 import { memoryLimitBytes } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
-import { unreclaimableBytes } from '@robustmq/stdx/process-memory';
+import { heapLimitBytes, unreclaimableBytes } from '@robustmq/stdx/process-memory';
 import { ConnectionBudget } from './connection-budget.js';
 import { collector } from './gc-tuning.js';
 
@@ -32,8 +32,6 @@ const POLL_INTERVAL_MS = 1000;
  * allocations, although newer versions may not.
  */
 const GC_TRIGGER_BYTES = 80 * MiB;
-/** V8's heap limit includes the young generation, which has this size under the launcher. */
-const YOUNG_BYTES = 96 * MiB;
 /** A larger heap is never collected in one pause, which could start an election. */
 const FORCED_GC_BYTES_MAX = 256 * MiB;
 /** Near the threshold for connections, garbage is collected whenever resident memory has grown by this fraction. */
@@ -175,13 +173,6 @@ export class MemoryMonitor {
     if (usage >= THRESHOLDS.critical - (this.pressure === 'critical' ? MARGIN : 0)) return 'critical';
     return usage >= THRESHOLDS.high - (this.pressure === 'normal' ? 0 : MARGIN) ? 'high' : 'normal';
   }
-}
-
-/** The limit of V8's old generation. */
-export function heapLimitBytes(): number {
-  const [, given] = /.*--max.old.space.size=([1-9]\d*)/.exec(process.execArgv.join(' ')) ?? [];
-  const { heap_size_limit: total } = getHeapStatistics();
-  return given === undefined ? Math.max(total - YOUNG_BYTES, total / 4) : Number(given) * MiB;
 }
 
 function oldGeneration(): ReturnType<ProcessMemory['heap']> {

@@ -1,7 +1,8 @@
 import type { Health, NodeMetrics } from '@robustmq/node-runtime';
+import { heapLimitBytes } from '@robustmq/stdx/process-memory';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { healthProblems } from '../health/health-problems.js';
-import { heapLimitBytes, type MemoryMonitor } from '../memory/memory-monitor.js';
+import type { MemoryMonitor } from '../memory/memory-monitor.js';
 import type { BackupMonitor } from '../status/backup-monitor.js';
 
 /** A scrape waits for the health checks, which take at most a second. */

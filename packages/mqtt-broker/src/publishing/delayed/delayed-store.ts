@@ -23,6 +23,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { ShardDescription, ShardId } from '@robustmq/storage-adapter';
 import type { BackpressureGate } from '../../limits/backpressure-gate.js';
+import { FirstLevelUsage, type LevelUsage } from '../../limits/first-level-usage.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import type { Message } from '../../protocol/message.js';
 import { DELAYED_SHARD } from '../../sessions/delivery/delivery-interfaces.js';
@@ -46,6 +47,8 @@ export interface DelayedEntry {
   readonly bytes: number;
   /** The hash of the target topic. */
   readonly topicHash: number;
+  /** The counters of the topic's first level. */
+  readonly level: LevelUsage;
 }
 
 /** Replaces a published message until its packet id is durably recorded. */
@@ -58,7 +61,10 @@ export interface PublishedMark {
 /** `gone`: a later record has replaced the message. */
 export type DelayedRead = StoredMessage | 'gone' | 'unreadable';
 
-type Waiting = Pick<DelayedEntry, 'dueAtMs' | 'topicHash'>;
+interface Waiting {
+  readonly dueAtMs: number;
+  readonly topicName: string;
+}
 
 interface Change {
   /**
@@ -77,6 +83,7 @@ export interface DelayedStoreDeps extends CompactedShardCacheDeps {
     readonly delayedBytesMax: number;
   };
   readonly limitReporter: LimitViolationReporter;
+  readonly hasQuotas: () => boolean;
   /** Stops the loading. */
   readonly signal?: AbortSignal;
 }
@@ -105,6 +112,8 @@ export class DelayedStore {
   readonly #marks = new Map<string, PublishedMark>();
   #messages = 0;
   #bytes = 0;
+  /** The messages of #waiting. */
+  readonly #levels = new FirstLevelUsage();
 
   private constructor(deps: DelayedStoreDeps, position: ShardDescription) {
     this.#deps = deps;
@@ -165,11 +174,13 @@ export class DelayedStore {
     if (before !== undefined) {
       this.#waiting.delete(key);
       this.#uncount(before.bytes);
+      this.#levels.change(before.level, -1, -before.bytes);
     }
     const entry = this.#stateOf(record);
     if (entry === undefined) return;
     this.#waiting.set(key, entry);
     this.#count(entry.bytes);
+    this.#levels.change(entry.level, 1, entry.bytes);
     this.#heap.push(entry);
   }
 
@@ -190,7 +201,8 @@ export class DelayedStore {
       return {
         key,
         dueAtMs: this.#dueNow(record, stage.dueAtMs),
-        topicHash: stage.topicHash,
+        topicHash: hash32(stage.topicName),
+        level: this.#levels.levelOf(stage.topicName),
         offset,
         bytes: payload.length,
       };
@@ -252,7 +264,9 @@ export class DelayedStore {
     const { delayedMessagesMax, delayedBytesMax } = this.#deps.options;
     const who = { topic: message.topicName, clientId: message.publisherId };
     if (this.#deps.limitReporter.lacksMemory('delayed message', 'client', who)) return false;
-    if (this.#messages < delayedMessagesMax && this.#bytes + message.payload.length <= delayedBytesMax) return true;
+    const fits = this.#messages < delayedMessagesMax && this.#bytes + message.payload.length <= delayedBytesMax;
+    const largestLevel = fits ? this.#refusedLevel(message.topicName) : undefined;
+    if (fits && largestLevel === undefined) return true;
     this.#deps.limitReporter.report('delayed', {
       topic: message.topicName,
       clientId: message.publisherId,
@@ -261,8 +275,18 @@ export class DelayedStore {
       messagesMax: delayedMessagesMax,
       delayedBytes: this.#bytes,
       bytesMax: delayedBytesMax,
+      largestLevel,
     });
     return false;
+  }
+
+  #refusedLevel(topicName: string): string | undefined {
+    if (!this.#deps.hasQuotas()) return undefined;
+    const { delayedMessagesMax, delayedBytesMax } = this.#deps.options;
+    return this.#levels.refusedLevel(topicName, [
+      { max: delayedMessagesMax, of: ({ messages }) => messages },
+      { max: delayedBytesMax, of: ({ bytes }) => bytes },
+    ]);
   }
 
   /** The key that the next store() will use. */
@@ -419,7 +443,7 @@ function stageOf(payload: Buffer): Stage {
 }
 
 function waitingOf({ publishedAtMs, topicName }: Pick<Message, 'publishedAtMs' | 'topicName'>): Waiting {
-  return { dueAtMs: publishedAtMs, topicHash: hash32(topicName) };
+  return { dueAtMs: publishedAtMs, topicName };
 }
 
 /**

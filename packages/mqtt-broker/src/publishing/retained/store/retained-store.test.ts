@@ -20,6 +20,7 @@ afterEach(() => storage.close());
 const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
     hasPeers: () => false,
+    hasQuotas: () => false,
     uptime: { defers: () => false },
     storage: own,
     clock,

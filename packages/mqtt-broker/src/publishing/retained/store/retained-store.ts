@@ -27,6 +27,7 @@ import { clientKind } from '../../../access/client-kinds.js';
 import { isAlarm, PRESENCE } from '../../../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../../../cluster/retained-write-barrier.js';
 import type { BackpressureGate } from '../../../limits/backpressure-gate.js';
+import { FirstLevelUsage, type UsageLimit } from '../../../limits/first-level-usage.js';
 import type { LimitViolationReporter } from '../../../limits/limit-violation-reporter.js';
 import type { MemoryShares } from '../../../limits/memory-shares.js';
 import type { Message } from '../../../protocol/message.js';
@@ -103,6 +104,7 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
     readonly presence?: boolean;
   };
   readonly limitReporter: LimitViolationReporter;
+  readonly hasQuotas: () => boolean;
   readonly uptime: Pick<Uptime, 'defers'>;
   /** Returns whether another broker is listed, and so may change a topic. */
   readonly hasPeers: () => boolean;
@@ -149,6 +151,8 @@ export class RetainedStore {
   #bytes = 0;
   /** The part of `size` and `bytes` that presence entries take. The limits apply to them separately. */
   readonly #presence = { size: 0, bytes: 0 };
+  /** The other stored messages. */
+  readonly #levels = new FirstLevelUsage();
   #state: 'open' | 'closed' = 'open';
   #nextCheck: Promise<'known' | 'closed'> | undefined;
   /** Number of messages that were not retained because of a limit. */
@@ -295,7 +299,9 @@ export class RetainedStore {
       replaced === undefined
         ? size < retainedMessagesMax && !this.#exceedsShare(size, bytes)
         : growth <= freed || !this.#exceedsShare(size, bytes, GROWTH_SHARES);
-    if (isPresence || (hasRoom && bytes + growth <= retainedBytesMax)) return true;
+    const fits = hasRoom && bytes + growth <= retainedBytesMax;
+    const largestLevel = fits ? this.#refusedLevel(message.topicName, replaced === undefined) : undefined;
+    if (isPresence || (fits && largestLevel === undefined)) return true;
     this.#sweep.expedite();
     this.refused++;
     this.#deps.limitReporter.report('retained', {
@@ -306,8 +312,20 @@ export class RetainedStore {
       messagesMax: retainedMessagesMax,
       retainedBytes: bytes,
       bytesMax: Math.min(retainedBytesMax, this.#deps.options.memoryShares.retainedBytes),
+      largestLevel,
     });
     return false;
+  }
+
+  #refusedLevel(topicName: string, isNewTopic: boolean): string | undefined {
+    if (!this.#deps.hasQuotas()) return undefined;
+    const { retainedMessagesMax, retainedBytesMax, memoryShares } = this.#deps.options;
+    const limits: UsageLimit[] = [
+      { max: retainedBytesMax, of: ({ bytes }) => bytes },
+      { max: memoryShares.retainedBytes, of: ({ messages, bytes }) => bytes + messages * ENTRY_BYTES },
+    ];
+    if (isNewTopic) limits.push({ max: retainedMessagesMax, of: ({ messages }) => messages });
+    return this.#levels.refusedLevel(topicName, limits);
   }
 
   /**
@@ -725,20 +743,21 @@ export class RetainedStore {
     const before = retained === undefined ? this.#trie.delete(topicName) : this.#trie.set(topicName, retained);
     if (retained !== undefined) for (const newMessages of this.#newMessageSets) newMessages.add(retained);
     if (this.#memoryOnlyTopics.has(topicName)) return; // exempt from the limits
-    if (before !== undefined) this.#updateTotals(topicName, before, -1);
+    this.#updateTotals(topicName, before, retained);
     assert(this.#bytes >= 0, 'retained bytes must not be negative');
     assert(this.#trie.size > 0 || this.#bytes === 0, 'an empty store must have no bytes');
-    if (retained === undefined) return;
-    this.#updateTotals(topicName, retained, 1);
-    if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.schedule();
+    if (retained !== undefined && Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.schedule();
   }
 
-  #updateTotals(topicName: string, retained: Buffer, sign: 1 | -1): void {
-    const bytes = sign * sizeOf(topicName, retained);
+  #updateTotals(topicName: string, before: Buffer | undefined, after: Buffer | undefined): void {
+    const messages = Number(after !== undefined) - Number(before !== undefined);
+    const bytes = (after ? sizeOf(topicName, after) : 0) - (before ? sizeOf(topicName, before) : 0);
+    if (bytes === 0) return;
     this.#bytes += bytes;
-    if (this.#deps.options.presence !== true || !topicName.startsWith(PRESENCE)) return;
-    this.#presence.size += sign;
-    this.#presence.bytes += bytes;
+    if (this.#deps.options.presence === true && topicName.startsWith(PRESENCE)) {
+      this.#presence.size += messages;
+      this.#presence.bytes += bytes;
+    } else this.#levels.change(this.#levels.levelOf(topicName), messages, bytes);
   }
 }
 
