@@ -2,7 +2,6 @@
 
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -296,31 +295,42 @@ it('a StorageError keeps its name in a bundle', async () => {
   expect(await run(program)).toEqual(['StorageError']);
 });
 
-describe('in a heap far below the memory of the machine', () => {
-  it.each([
-    ['retained messages', `await client.publishAsync(name.padStart(200, '0'), 'done', { qos: 1, retain: true });`],
-    ['persistent sessions', `await (await connect({ clientId: name, clean: false, properties })).endAsync();`],
-  ])(
-    'a broker with default limits refuses %s before the heap is full',
-    async (_, add) => {
-      const program = `${BROKER}
-      import { connectAsync } from ${JSON.stringify(createRequire(import.meta.url).resolve('mqtt'))};
-      const broker = await createBroker({ port: 0 });
-      const connect = (options) => connectAsync(broker.url, { protocolVersion: 5, reconnectPeriod: 0, ...options });
-      const properties = { sessionExpiryInterval: 3600 };
-      const client = await connect();
+describe('in a heap far below the memory of the machine, a broker with default limits', () => {
+  const SMALL_HEAP = '--max-old-space-size=64';
+
+  it('refuses retained messages before the heap is full', async () => {
+    const program = `${BROKER}
+      const broker = await createBroker();
       let next = 0;
-      const fill = async () => {
+      const retain = () => broker.publish({ topicName: String(next++).padStart(200, '0'), payload: 'done', qos: 1, retain: true });
+      try {
+        for (;;) await Promise.all(Array.from({ length: 100 }, retain));
+      } catch (error) {
+        console.log(error.code);
+      }`;
+    expect(await run(program, SMALL_HEAP)).toEqual(['QUOTA_EXCEEDED']);
+  }, 120_000);
+
+  it('refuses persistent sessions before the heap is full', async () => {
+    const program = `${BROKER}
+      import { once } from 'node:events';
+      import { connect } from 'node:net';
+      const port = ${await freePort()};
+      await createBroker({ port });
+      let next = 0;
+      // CONNECT of MQTT 3.1.1 without Clean Session. The last byte of CONNACK is its return code.
+      const header = Buffer.from('101400044d5154540400003c0008', 'hex');
+      async function fill() {
         for (;;) {
-          const name = String(next++);
-          ${add}
+          const socket = connect(port, '127.0.0.1');
+          socket.write(Buffer.concat([header, Buffer.from(String(next++).padStart(8, '0'))]));
+          const [connack] = await once(socket, 'data');
+          socket.resetAndDestroy();
+          if (connack[3] !== 0) return connack[3];
         }
-      };
-      const outcomes = await Promise.allSettled(Array.from({ length: 50 }, fill));
-      console.log([...new Set(outcomes.map(({ reason }) => reason.code))].join());
+      }
+      console.log(await Promise.race(Array.from({ length: 50 }, fill)));
       process.exit();`;
-      expect(await run(program, '--max-old-space-size=64')).toEqual([String(0x97)]);
-    },
-    120_000,
-  );
+    expect(await run(program, SMALL_HEAP)).toEqual(['3']);
+  }, 120_000);
 });

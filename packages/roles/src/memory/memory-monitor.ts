@@ -3,7 +3,7 @@
 // or the number of connections that fit.
 
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { measureMemory } from 'node:vm';
 import type { MemoryPressure } from '@robustmq/mqtt-broker';
 import { memoryLimitBytes } from '@robustmq/node-runtime';

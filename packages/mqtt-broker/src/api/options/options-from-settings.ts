@@ -32,6 +32,7 @@ const ADAPTIVE_SETTINGS: readonly string[] = [
   SESSION_OPTIONS.queuedNodeBytesMax.setting,
   SESSION_OPTIONS.queuedBytesMax.setting,
   SESSION_OPTIONS.queuedMessagesMax.setting,
+  SESSION_OPTIONS.sessionsMax.setting,
   SESSION_OPTIONS.subscriptionsNodeMax.setting,
   SESSION_OPTIONS.retainedBytesMax.setting,
 ];
