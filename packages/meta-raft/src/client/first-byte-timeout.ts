@@ -7,6 +7,11 @@ import { type CallCredentials, ChannelCredentials, type experimental } from '@gr
 
 /** The timeout for the server's first bytes. */
 const FIRST_BYTE_TIMEOUT_MS = 2_000;
+/**
+ * The timeout is counted in parts, so that a stall of this process counts as only one. After a stall, Node.js runs the
+ * due timers before it reads the response that has arrived meanwhile.
+ */
+const TIMEOUT_PARTS = 4;
 
 /**
  * Wraps the given credentials (plaintext by default) with the first-byte timeout. `onConnected` gets the socket of each
@@ -55,11 +60,7 @@ class LimitedCredentials extends ChannelCredentials {
         // On rejection, grpc-js destroys the socket.
         if (phase === 'closed') return Promise.reject(new Error('the channel was closed'));
         connected = socket;
-        socket.setTimeout(FIRST_BYTE_TIMEOUT_MS, () => {
-          socket.setTimeout(0);
-          if (isSilent(socket))
-            socket.destroy(new Error(`no response within ${FIRST_BYTE_TIMEOUT_MS} ms of connecting`));
-        });
+        limitSilence(socket, TIMEOUT_PARTS);
         return connector.connect(socket).then((secured) => {
           this.#onConnected?.(secured.socket);
           return secured;
@@ -73,6 +74,15 @@ class LimitedCredentials extends ChannelCredentials {
       },
     };
   }
+}
+
+function limitSilence(socket: Socket, partsLeft: number): void {
+  socket.setTimeout(FIRST_BYTE_TIMEOUT_MS / TIMEOUT_PARTS, () => {
+    socket.setTimeout(0);
+    if (!isSilent(socket)) return;
+    if (partsLeft > 1) limitSilence(socket, partsLeft - 1);
+    else socket.destroy(new Error(`no response within ${FIRST_BYTE_TIMEOUT_MS} ms of connecting`));
+  });
 }
 
 function isSilent(socket: Socket): boolean {
