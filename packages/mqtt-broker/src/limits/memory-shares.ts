@@ -29,9 +29,9 @@ export function embeddedMemoryBytes(): number {
   return Math.min(systemMemoryLimitBytes(), 2 * heapLimitBytes());
 }
 
-/** Returns how many sessions fit into such a heap. At 3.4 KiB each, they leave about half of it to other state. */
+/** Returns how many sessions fit into such a heap. At 3.4 KiB each, they take less than half of what the code leaves. */
 export function clientsWithin(memoryLimitBytes: number): number {
-  return Math.floor(memoryLimitBytes / (16 * KiB));
+  return Math.max(1000, Math.floor((memoryLimitBytes - 96 * MiB) / (16 * KiB)));
 }
 
 /** Each limit stays below the memory alarm, so that reaching it affects only its own kind of request. */
