@@ -19,6 +19,8 @@ export interface MemoryShares {
   readonly unstoredBytes: number;
   /** The cached verdicts of the HTTP authorizer. */
   readonly verdictBytes: number;
+  /** The topics behind inbound aliases, beyond the first few of each connection. */
+  readonly aliasBytes: number;
 }
 
 /** What a node needs for its code, caches and garbage. */
@@ -52,5 +54,6 @@ export function memorySharesOf(
     liveTopicBytes: share(32, 32 * MiB),
     unstoredBytes: share(16, 64 * MiB),
     verdictBytes: share(16, 128 * MiB),
+    aliasBytes: share(16),
   };
 }

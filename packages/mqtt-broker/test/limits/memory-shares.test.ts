@@ -208,3 +208,19 @@ describe('The live topic tree', () => {
     expect(treeAfter(messages).flatMap(({ publishers }) => publishers).length).toBeLessThan(6000);
   });
 });
+
+it('refuses large topic aliases beyond their share, until a connection that has some ends', async () => {
+  await using broker = await installation()(2 * MiB); // a share of 128 KiB
+  const bind = async (characters: number) => {
+    const client = await broker.connect();
+    client.publish({ topicName: 'x'.repeat(characters), payload: '', properties: { topicAlias: 1 } });
+    await broker.idle();
+    return client;
+  };
+  const [first, refused, ordinary] = [await bind(60_000), await bind(60_000), await bind(100)];
+  expect([first.isOpen, ordinary.isOpen]).toEqual([true, true]);
+  expect(refused.take()).toMatchObject([{ type: 'disconnect', reasonCode: ReasonCode.quotaExceeded }]);
+  first.disconnect();
+  await broker.idle();
+  expect((await bind(60_000)).isOpen).toBe(true);
+});
