@@ -1,6 +1,6 @@
 // The components that hold sessions and their subscriptions, and recover them.
 
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog, withCountedFailures } from '@robustmq/stdx/rate-limited-log';
 import { allSupport } from '../cluster/broker-list.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import { ClientIdTakeover } from '../engine/session-lifecycle/client-id-takeover.js';
@@ -58,7 +58,8 @@ export function createSessionComponents(
   deps: EngineContext & DeliveryComponents & PublishingComponents & QueueComponents,
   recoveredState: StoredState['recoveredState'],
 ): SessionComponents {
-  const { options, storage, clock, logger, onProgress, permissions, events, limitReporter, cluster, retained } = deps;
+  const { options, storage, clock, onProgress, permissions, events, limitReporter, cluster, retained } = deps;
+  const logger = withCountedFailures(clock, deps.logger);
   const { delayedStore, shards, sessionStore, lowWatermarks, dispatched, reader, cursors, registry, index } = deps;
   const { stats, queueBudget, offlineIndex, inboxes, shareDispatcher, changedSubscriptions, dispatcher, replays } =
     deps;

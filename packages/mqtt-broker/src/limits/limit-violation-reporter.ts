@@ -21,6 +21,7 @@ export const LIMIT_SETTINGS = {
   sessions: 'mqtt.limits.max_sessions',
   subscriptions: 'mqtt.limits.max_subscriptions',
   node_subscriptions: 'mqtt.limits.max_node_subscriptions',
+  node_requests: 'none',
   unreleased: 'ROBUSTMQ_MEMORY_LIMIT_MIB',
   queue: 'mqtt.limits.max_queued_messages, mqtt.limits.max_queued_size',
   burst: 'mqtt.limits.max_burst_size, mqtt.limits.max_burst',

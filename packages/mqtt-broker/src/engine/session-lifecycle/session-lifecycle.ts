@@ -113,6 +113,7 @@ export class SessionLifecycle {
   readonly #wills: WillPublisher;
   readonly #refusals: RateLimitedLog;
   readonly #failures: RateLimitedLog;
+  readonly #doubts: RateLimitedLog;
   readonly #offlineWrites: DeferredOfflineWrites<Session>;
   /** The expiry intervals of the sessions that have expired, but cannot be deleted yet. */
   readonly #elapsedSeconds = new WeakMap<Session, number>();
@@ -138,6 +139,7 @@ export class SessionLifecycle {
     setMaxListeners(0, this.#closed.signal); // one for each session whose claim is retried
     this.#refusals = new RateLimitedLog(clock, logger, { level: 'warn' });
     this.#failures = new RateLimitedLog(clock, logger, { level: 'error' });
+    this.#doubts = new RateLimitedLog(clock, logger, { level: 'warn' });
     this.#expiries = new ExpiryTimers(clock, {
       sessions: () => registry.values(),
       onDue: (session) => this.#onExpired(session),
@@ -562,7 +564,7 @@ export class SessionLifecycle {
       if (afterFailedChange('take-back', error) === 'release') this.release(session);
       else {
         const fields = { clientId: session.clientId, error: errorMessage(error) };
-        this.#deps.logger.warn(fields, 'the owner of a session that a peer requested is not known yet');
+        this.#doubts.log(fields, 'the owner of a session that a peer requested is not known yet');
         this.#move(session, 'doubt');
         void this.resolveOwner(session);
       }

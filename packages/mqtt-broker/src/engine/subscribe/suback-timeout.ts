@@ -2,7 +2,10 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** Long enough to replace an unreachable broker or journal writer. */
+/**
+ * A connection is closed if its SUBSCRIBE or UNSUBSCRIBE has no answer after this time. It is long enough to replace an
+ * unreachable broker or journal writer.
+ */
 export const SUBACK_MS_MAX = 25_000;
 
 export class SubackTimeout extends Error {

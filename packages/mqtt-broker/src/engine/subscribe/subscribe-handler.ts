@@ -117,7 +117,7 @@ export class SubscribeHandler {
     link: LinkToClient,
     packet: SubscribePacket,
     refusals: Refusals | undefined,
-    slicing?: SubscribeSlicing,
+    { slicing, onAnswered }: { readonly slicing?: SubscribeSlicing | undefined; readonly onAnswered: () => void },
   ): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'the subscriber must own the session');
@@ -135,6 +135,7 @@ export class SubscribeHandler {
     // A part that was skipped or has timed out means that the connection has ended.
     const parts = applied.filter((part): part is AppliedPart => part !== undefined && part.outcome !== 'timedOut');
     if (parts.length === applied.length) this.#acknowledge(link, packet, parts);
+    onAnswered();
     await this.#deliver(session, parts);
   }
 
@@ -217,9 +218,11 @@ export class SubscribeHandler {
     what: 'a subscription' | 'the end of a subscription',
     confirmations: readonly Promise<void>[] = [],
   ): Promise<StoreOutcome> {
+    const confirmed = withSubackTimeout(this.#deps.clock, confirmations); // the write counts toward its time
+    confirmed.catch(() => {}); // reported below, unless the write fails
     try {
       if (session.lifetime === 'durable') await session.saveSubscriptions();
-      await withSubackTimeout(this.#deps.clock, confirmations);
+      await confirmed;
       return 'stored';
     } catch (error) {
       this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
