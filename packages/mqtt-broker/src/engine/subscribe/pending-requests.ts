@@ -10,8 +10,11 @@ import type { Session } from '../../sessions/state/session.js';
  * than a keep alive, and its PINGREQ must be read meanwhile.
  */
 const CONNECTION_REQUESTS_MAX = { durable: 64, transient: 1024 } as const;
-/** The filters of all requests. It is the limit of one packet, so that no single packet exceeds it. */
-export const NODE_FILTERS_MAX = 8192;
+/**
+ * The filters of all requests, which keep the metadata busy for many transactions. With more, a large fleet would have
+ * second requests, each of which waits twice for the writes of all others.
+ */
+export const NODE_FILTERS_MAX = 2048;
 
 export class PendingRequests {
   readonly #limitReporter: Pick<LimitViolationReporter, 'report'>;
