@@ -141,7 +141,10 @@ async function randomIdsWithWills(target: Target): Promise<Load> {
 async function deepFilters(target: Target): Promise<Load> {
   const client = await open(target, 'deep');
   const filtersOf = (part: number): string[] => numbered(7000, (i) => `${part}-${i}${'/a'.repeat(248)}/#`);
-  return () => repeat(3, 1, (part) => client.subscribeAsync(filtersOf(part)).catch(ignore));
+  const subscribe = (part: number): Promise<unknown> => client.subscribeAsync(filtersOf(part)).catch(ignore);
+  // This reaches the limit on subscriptions. During the load, the memory alarm could refuse the filters first.
+  await subscribe(0);
+  return () => repeat(2, 1, (part) => subscribe(part + 1));
 }
 
 export const CARELESS_CLIENTS: readonly ((target: Target) => Promise<Load>)[] = [

@@ -15,12 +15,22 @@ afterEach(cleanUp);
 
 const LIMIT_MIB = 512;
 
+/** Empty if the process has ended, which `exited` reports only once its output has been read. */
+function statusOf(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/status`, 'utf8');
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes(Object(error).code)) return '';
+    throw error;
+  }
+}
+
 async function start(dataPath: string) {
   const server = new ServerProcess({ dataPath, env: { ROBUSTMQ_MEMORY_LIMIT_MIB: String(LIMIT_MIB) } });
   const peak = { mib: 0 };
   // What a container would count: the resident memory without mapped files.
   const sampling = setInterval(() => {
-    const [, kib = 0] = /RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${server.pid}/status`, 'utf8')) ?? [];
+    const [, kib = 0] = /RssAnon:\s*(\d+)/.exec(statusOf(server.pid)) ?? [];
     peak.mib = Math.max(peak.mib, Number(kib) / 1024);
   }, 50);
   const died = server.exited.then(() => {
@@ -66,6 +76,7 @@ it('stays within its memory, serves a healthy client, restarts, and lets the ope
   await dashboard.client.endAsync();
   const delivered = sent.length;
   for (let i = 0; i < 50; i++) await first.survives(order());
+  expect(first.peak.mib).toBeGreaterThan(0);
   expect(first.peak.mib).toBeLessThan(LIMIT_MIB);
   await first.server.end('SIGKILL');
 
