@@ -178,23 +178,23 @@ export interface OptionDocs {
    */
   receiveMaximum: unknown;
   /**
-   * Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit,
-   * its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent
-   * sessions queue in storage. Unless it is set, a queue may grow as large as a QoS 0 burst. Default: 10,000.
+   * Messages queued in memory for one slow client without a persistent session. Above three quarters of this
+   * number, its publishers are paused for up to two seconds. If it is set, further messages are dropped and
+   * counted. Otherwise, only the node's limit applies. Persistent sessions queue in storage. Default: 10,000.
    * Setting: `mqtt.limits.max_queued_messages`.
    */
   queuedMessagesMax: unknown;
   /**
    * Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the
-   * limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which
-   * are counted. Unless it is set, it is lower with less than 1,152 MiB of memory. Default: 268,435,456. Setting:
-   * `mqtt.limits.max_node_queued_size`.
+   * limit, the publishers of queued messages are paused for up to two seconds. Above the limit, stalled queues lose
+   * messages, and then the largest. Unless it is set, it is lower with less than 1,152 MiB of memory. Default:
+   * 268,435,456. Setting: `mqtt.limits.max_node_queued_size`.
    */
   queuedNodeBytesMax: unknown;
   /**
    * Bytes of messages queued in memory for one client without a persistent session, including topics and
-   * properties. One message of any size is always accepted. Unless it is set, a queue may grow to 1,000 messages of
-   * any size, or as large as a QoS 0 burst. Default: 1,048,576. Setting: `mqtt.limits.max_queued_size`.
+   * properties. One message of any size is always accepted. Unless it is set, it only pauses the client's
+   * publishers, and the node's limit applies. Default: 1,048,576. Setting: `mqtt.limits.max_queued_size`.
    */
   queuedBytesMax: unknown;
   /**

@@ -158,21 +158,21 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit, its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent sessions queue in storage. Unless it is set, a queue may grow as large as a QoS 0 burst.',
+        "Messages queued in memory for one slow client without a persistent session. Above three quarters of this number, its publishers are paused for up to two seconds. If it is set, further messages are dropped and counted. Otherwise, only the node's limit applies. Persistent sessions queue in storage.",
     },
     max_node_queued_bytes: {
       standard: 268435456,
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit, publishers are paused for up to two seconds. Above the limit, the largest queues lose messages, which are counted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
+        'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit, the publishers of queued messages are paused for up to two seconds. Above the limit, stalled queues lose messages, and then the largest. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     },
     max_queued_bytes: {
       standard: 1048576,
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Bytes of messages queued in memory for one client without a persistent session, including topics and properties. One message of any size is always accepted. Unless it is set, a queue may grow to 1,000 messages of any size, or as large as a QoS 0 burst.',
+        "Bytes of messages queued in memory for one client without a persistent session, including topics and properties. One message of any size is always accepted. Unless it is set, it only pauses the client's publishers, and the node's limit applies.",
     },
     max_sessions: {
       standard: 1000000,
