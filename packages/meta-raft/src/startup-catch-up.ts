@@ -6,6 +6,7 @@
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { RaftGroup } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
 
@@ -33,7 +34,7 @@ export interface CatchUpOptions {
 /** Rejects with DEADLINE if there is no progress, with the signal's reason, or like readBarrier(). */
 export async function catchUp(groups: readonly LaggingGroup[], options: CatchUpOptions): Promise<void> {
   const { clock, silenceMsMax, readMsMax, signal, onProgress } = options;
-  const silence = new AbortController();
+  using silence = new LinkedAbortController(signal);
   const positions = groups.map((group) => new Position(group));
   const positionOfAll = () => positions.map((position) => position.read()).join();
   let seen = positionOfAll();
@@ -50,10 +51,7 @@ export async function catchUp(groups: readonly LaggingGroup[], options: CatchUpO
     else silence.abort(new MetaError('DEADLINE', describeStall(silenceMsMax, positions)));
   };
   let timer = clock.setTimer(Math.min(CHECK_INTERVAL_MS, silenceMsMax), check);
-  const limits = {
-    timeoutMs: Number.POSITIVE_INFINITY,
-    signal: signal === undefined ? silence.signal : AbortSignal.any([signal, silence.signal]),
-  };
+  const limits = { timeoutMs: Number.POSITIVE_INFINITY, signal: silence.signal };
   try {
     for (let isBehind = true; isBehind; ) {
       const start = { atMs: clock.now(), position: positionOfAll() };

@@ -11,7 +11,7 @@ import { networkModules } from './runtime/network-modules.js';
 const TARGET = { host: 'webhook', port: 80 } as const;
 /** Outside the addresses that nodes get. */
 const TARGET_ADDRESS = 200;
-const SCRAPE_INTERVAL_MS = 3_000;
+const SCRAPE_INTERVAL_MS = 5_000;
 
 /** Returns the settings of webhooks for the traffic of pub1. Several of them spread over the brokers. */
 export const bridgeSettings = (names: readonly string[]): Settings =>

@@ -5,6 +5,7 @@ import http from 'node:http';
 import net from 'node:net';
 import tls from 'node:tls';
 import { promisify } from 'node:util';
+import { onAbort } from '@robustmq/stdx/on-abort';
 import type { SimSocket } from '../../brokers/sim-socket.js';
 import type { SimProcess } from './machine.js';
 import { systemError } from './runtime.js';
@@ -148,7 +149,11 @@ export function networkModules(owner: SimProcess) {
     const socket = new Socket(owner, options).setTimeout(timeout);
     if (listener) socket.once('connect', listener);
     if (signal?.aborted) return socket.destroy(signal.reason);
-    signal?.addEventListener('abort', () => socket.destroy(signal.reason));
+    if (signal)
+      socket.once(
+        'close',
+        onAbort(signal, () => socket.destroy(signal.reason)),
+      );
     const onLookup: LookupDone = (error, ip) => {
       socket.emit('lookup', error, ip, 4, host);
       void (error ? socket.destroy(error) : dial(owner, socket, String(ip), Number(port)));

@@ -6,7 +6,7 @@ import { createRequire, isBuiltin } from 'node:module';
 import os from 'node:os';
 import { createHistogram } from 'node:perf_hooks';
 import { Readable, Writable } from 'node:stream';
-import { onAbort } from '@robustmq/stdx/on-abort';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import { randomFunctions } from '../../random-functions.js';
 import { fsModule, USER_ID } from './fs-module.js';
 import { http2Module } from './http2-module.js';
@@ -181,12 +181,9 @@ function timeClasses({ machine }: SimProcess, timers: TimersModule): object {
     timers.setTimeout(() => controller.abort(new DOMException('The operation timed out', 'TimeoutError')), ms);
     return controller.signal;
   };
-  // Node keeps the results of its own any() in a global set, and with them the whole run.
-  const any = (signals: readonly AbortSignal[]) => {
-    const controller = new AbortController();
-    for (const signal of signals) onAbort(signal, () => controller.abort(signal.reason));
-    return controller.signal;
-  };
+  // Node keeps the results of its own any() in a global set, and with them the whole run. It adds no listener for each
+  // call, so neither may this one: the program would get a warning about a leak that it does not have.
+  const any = (signals: readonly AbortSignal[]) => new LinkedAbortController(...signals).signal;
   const statics: Readonly<Record<PropertyKey, unknown>> = { timeout, any };
   return {
     Date: class extends Date {
