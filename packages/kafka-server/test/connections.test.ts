@@ -373,7 +373,7 @@ describe('the response budget', () => {
     await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 4_000_000 } });
     await server.publish(Array(100).fill('sensors/1'), 'x'.repeat(2000));
     const stalled = Array.from({ length: 100 }, () => Object.assign(server.connect(), { isReading: false }));
-    await Promise.all(stalled.map((client) => client.fetch(0)));
+    for (const client of stalled) await client.fetch(0);
     const healthy = server.connect();
     const offsets: number[] = [];
     for (let round = 0; round < 100; round++) offsets.push(...(await healthy.fetch(offsets.length)).offsets);
