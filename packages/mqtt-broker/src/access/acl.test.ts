@@ -301,3 +301,12 @@ it('limits the cached verdicts of all clients together, and keeps those of a cli
     for (let k = 0; k < 60; k++) rules.mayPublish(one, String(k).padEnd(1000, 'x'));
   expect([[...rules.publishedBy(modest)], [...rules.publishedBy(first)]]).toEqual([['status'], []]);
 });
+
+it('counts all verdicts of a large cache, because it outlives its connection', () => {
+  const rules = acl(['allow all #']);
+  const first = client('first');
+  const names = Array.from({ length: 9 }, (_, k) => String(k).padEnd(128, 'x'));
+  for (const one of [first, ...Array.from({ length: 12_000 }, (_, i) => client(String(i)))])
+    for (const name of names) rules.mayPublish(one, name);
+  expect([...rules.publishedBy(first)]).toEqual([]);
+});
