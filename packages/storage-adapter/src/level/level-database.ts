@@ -21,9 +21,9 @@ import {
   forgetCleanClose,
   isLevelLocked,
   listLiveFiles,
+  type OnVerifying,
   recordCleanClose,
   undoInterruptedCreation,
-  type OnVerifying,
   verifyLevelFiles,
   writeLevelBatch,
 } from '@robustmq/wal/internal';
