@@ -2,14 +2,15 @@
 // here in order, as a client's packets wait in its socket. No call fails for this, and every wait ends:
 //
 //   | The wait for a queue ends when                | That queue can cause the next wait |
-//   | it has room                                   | at once                            |
+//   | it has room, or has given back what they took | at once                            |
 //   | it has delivered nothing for IDLE_MS_MAX      | after it has moved                 |
+//   | it has moved, but not shrunk, for IDLE_MS_MAX | after it has been empty            |
 //   | the waiting calls exceed WAITING_BYTES_MAX    | after it has been empty            |
 //
-// In the last case the subscriber is too slow for the application, and further waits would only delay all the others.
+// In the last two cases the subscriber is too slow for its publishers, and further waits would only delay all the others.
 //
 // A message that is stored reaches its queues later, when it cannot wait any more. So the messages that wait for storage
-// are a backlog too, which is small enough for the queues to take.
+// are a backlog too, which is small enough for a queue or a QoS 0 burst to take.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -22,22 +23,31 @@ const IDLE_MS_MAX = 5000;
 /** Idle time is counted in checks, because no subscriber can move while the application blocks the event loop. */
 const CHECK_MS = 500;
 /** The part of the queues' budget that the messages that wait for storage may need. */
-const STORING_SHARE = 1 / 8;
+const STORING_SHARE = 1 / 32;
 const STORING_BYTES_MIN = 4 * MiB;
 
 export interface AwaitedBacklog {
-  readonly length: number;
+  readonly bytes: number;
   /** Whether another message like the last could be dropped. False if the backlog is empty. */
   readonly makesCallsWait: boolean;
   /** The backlog calls it after it has passed on a message. While it is set, no new wait begins. */
   onProgress: (() => void) | undefined;
 }
 
+interface Wait {
+  /** The size of the backlog before the message that began the wait. */
+  readonly bytesBefore: number;
+  /** Its smallest size since the application's last message. */
+  bytesMin: number;
+  /** The time since `bytesMin` fell, and whether the backlog has passed on a message in that time. */
+  idleMs: number;
+  hasMoved: boolean;
+}
+
 type Size = Pick<OutgoingMessage, 'memoryBytes'>;
 
 class StoringMessages implements AwaitedBacklog {
   readonly #bytesMax: number;
-  length = 0;
   bytes = 0;
   onProgress: (() => void) | undefined;
 
@@ -55,8 +65,7 @@ export class ApplicationCalls {
   /** Bounded by `#waitingBytes`. */
   readonly #waiting = new BoundedQueue<{ readonly bytes: number; readonly start: () => void }>(Number.MAX_SAFE_INTEGER);
   #waitingBytes = 0;
-  /** The full backlogs, and for how long each has been idle. */
-  readonly #awaited = new Map<AwaitedBacklog, number>();
+  readonly #awaited = new Map<AwaitedBacklog, Wait>();
   readonly #storing: StoringMessages;
   #timer: Timer | undefined;
   #isScheduled = false;
@@ -83,30 +92,41 @@ export class ApplicationCalls {
     this.#waitingBytes += bytes;
     if (this.#isStarting) return;
     while (this.#waitingBytes > WAITING_BYTES_MAX) {
-      for (const backlog of this.#awaited.keys()) this.#skip(backlog, () => backlog.length === 0);
+      for (const backlog of this.#awaited.keys()) this.#skip(backlog, () => backlog.bytes === 0);
       this.#startWaiting();
     }
   }
 
-  /** Must be called when one of the application's messages was offered to the backlog. */
-  waitIfFull(backlog: AwaitedBacklog): void {
-    if (backlog.onProgress !== undefined || this.#isClosed || !backlog.makesCallsWait) return;
-    this.#awaited.set(backlog, 0);
+  /**
+   * Must be called when one of the application's messages was offered to the backlog. Below `bytesBefore`, the wait ends
+   * even without room, because the rest is from other publishers.
+   */
+  waitIfFull(backlog: AwaitedBacklog, bytesBefore = 0): void {
+    if (backlog.onProgress !== undefined) {
+      const begun = this.#awaited.get(backlog);
+      if (begun !== undefined) begun.bytesMin = backlog.bytes;
+      return;
+    }
+    if (this.#isClosed || !backlog.makesCallsWait) return;
+    const wait: Wait = { bytesBefore, bytesMin: backlog.bytes, idleMs: 0, hasMoved: false };
+    this.#awaited.set(backlog, wait);
     backlog.onProgress = () => {
-      this.#awaited.set(backlog, -CHECK_MS); // the next check comes sooner than CHECK_MS
+      wait.hasMoved = backlog.bytes >= wait.bytesMin;
+      if (!wait.hasMoved) {
+        wait.bytesMin = backlog.bytes;
+        wait.idleMs = -CHECK_MS; // the next check comes sooner than CHECK_MS
+      }
       this.#schedule();
     };
     this.#timer ??= this.#clock.setTimer(CHECK_MS, () => this.#check());
   }
 
   beginStorageWait({ memoryBytes }: Size): void {
-    this.#storing.length++;
     this.#storing.bytes += memoryBytes;
     this.waitIfFull(this.#storing);
   }
 
   endStorageWait({ memoryBytes }: Size): void {
-    this.#storing.length--;
     this.#storing.bytes -= memoryBytes;
     this.#storing.onProgress?.();
   }
@@ -128,9 +148,10 @@ export class ApplicationCalls {
   }
 
   #check(): void {
-    for (const [backlog, idleMs] of this.#awaited)
-      if (idleMs + CHECK_MS >= IDLE_MS_MAX) this.#skip(backlog, () => true);
-      else this.#awaited.set(backlog, idleMs + CHECK_MS);
+    for (const [backlog, wait] of this.#awaited) {
+      wait.idleMs += CHECK_MS;
+      if (wait.idleMs >= IDLE_MS_MAX) this.#skip(backlog, () => !wait.hasMoved || backlog.bytes === 0);
+    }
     this.#timer = this.#awaited.size > 0 ? this.#clock.setTimer(CHECK_MS, () => this.#check()) : undefined;
     this.#resume();
   }
@@ -146,8 +167,8 @@ export class ApplicationCalls {
   }
 
   #resume(): void {
-    for (const backlog of this.#awaited.keys()) {
-      if (backlog.makesCallsWait) continue;
+    for (const [backlog, { bytesMin, bytesBefore }] of this.#awaited) {
+      if (bytesMin >= bytesBefore && backlog.makesCallsWait) continue;
       this.#awaited.delete(backlog);
       backlog.onProgress = undefined;
     }

@@ -8,10 +8,10 @@ import { TestBroker } from '../../src/testing/index.js';
 
 const labels = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, n) => `m${from + n}`);
 
-async function start(engine: EngineOptions) {
+async function start(engine: EngineOptions, qos: 0 | 1 = 1) {
   const broker = await TestBroker.start({ engine: { inflightMax: 20, ...engine } });
   const subscriber = await broker.connect({ keepAlive: 0 });
-  await subscriber.subscribe('rows', { qos: 1 });
+  await subscriber.subscribe('rows', { qos });
   const resolved: string[] = [];
   const publish = async (from: number, to: number, bytes = 100): Promise<void> => {
     for (const label of labels(from, to))
@@ -24,7 +24,7 @@ async function start(engine: EngineOptions) {
   /** Acknowledges the messages that have arrived. */
   const read = async (): Promise<string[]> => {
     const packets = subscriber.take().filter((packet) => packet.type === 'publish');
-    for (const { packetId } of packets) subscriber.puback(packetId);
+    if (qos === 1) for (const { packetId } of packets) subscriber.puback(packetId);
     await broker.idle();
     return packets.map(({ payload }) => checkedLabelOf(payload));
   };
@@ -33,8 +33,25 @@ async function start(engine: EngineOptions) {
     while (subscriber.pending.length > 0) arrived.push(...(await read()));
     return arrived;
   };
+  /** Publishes from a client, and lets its pauses end. */
+  const flood = async (count: number): Promise<void> => {
+    const device = await broker.connect({ keepAlive: 0 });
+    for (let n = 0; n < count; n++)
+      device.publish({ topicName: 'rows', payload: labelledPayload('device', 100), qos: 1 });
+    await broker.advance('2s');
+  };
   const dropped = () => broker.broker.stats.messagesDiscarded.queueFull;
-  return { broker, subscriber, resolved, publish, read, drain, dropped, [Symbol.asyncDispose]: () => broker.close() };
+  return {
+    broker,
+    subscriber,
+    resolved,
+    publish,
+    flood,
+    read,
+    drain,
+    dropped,
+    [Symbol.asyncDispose]: () => broker.close(),
+  };
 }
 
 describe('A burst of unawaited publishes', () => {
@@ -57,6 +74,56 @@ describe('A burst of unawaited publishes', () => {
     archive.link.cut();
     await at.publish(0, 500, 50 * KiB);
     expect(await at.drain()).toEqual(labels(0, 500));
+  });
+
+  it('reaches a subscriber at QoS 0 beyond its burst limit', async () => {
+    await using at = await start({ queuedNodeBytesMax: 8 * MiB }, 0);
+    at.subscriber.link.freeze();
+    await at.publish(0, 1000, 3000);
+    at.subscriber.link.thaw();
+    await at.broker.idle();
+    expect(await at.drain()).toEqual(labels(0, 1000));
+  });
+
+  it('reaches it at QoS 0 also if the messages are first stored', async () => {
+    await using at = await start({}, 0);
+    const archive = await at.broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
+    await archive.subscribe('rows', { qos: 1 });
+    archive.link.cut();
+    at.subscriber.link.freeze();
+    await at.publish(0, 1000, 20 * KiB);
+    at.subscriber.link.thaw();
+    await at.broker.idle();
+    expect(await at.drain()).toEqual(labels(0, 1000));
+  });
+
+  it('waits once for a subscriber at QoS 0 that does not catch up', async () => {
+    await using at = await start({ queuedNodeBytesMax: 8 * MiB }, 0);
+    at.subscriber.link.freeze();
+    await at.publish(0, 1000, 3000);
+    await at.broker.advance('5s');
+    await at.publish(1000, 1010, 3000);
+    expect(at.resolved).toEqual(labels(0, 1010));
+  });
+
+  it('does not wait for a queue that clients fill faster than it drains', async () => {
+    await using at = await start({ queuedNodeBytesMax: 4 * MiB });
+    await at.flood(3000);
+    await at.publish(0, 2);
+    for (let round = 0; round < 3; round++) {
+      await at.flood(40);
+      await at.read();
+    }
+    await at.publish(2, 10);
+    expect(at.resolved).toEqual(labels(0, 10));
+  });
+
+  it('waits only for its own messages in a queue that clients have filled', async () => {
+    await using at = await start({ queuedNodeBytesMax: 4 * MiB });
+    await at.flood(3400);
+    await at.publish(0, 2);
+    await at.read();
+    expect(at.resolved).toEqual(labels(0, 2));
   });
 
   it('waits for as long as the subscriber moves', async () => {

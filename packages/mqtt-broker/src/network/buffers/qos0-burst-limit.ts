@@ -5,7 +5,10 @@
 //     for the traffic, and a longer queue would only add latency.
 //   - After the first rejection every QoS 0 message is rejected, so that the queue drains and QoS 1 and 2 are not
 //     starved.
+//   - From half of the allowance on, the application's calls wait until the client has caught up. Nothing less counts as
+//     progress, so that a slow client delays them only once in that time (limits/application-calls.ts).
 
+import type { AwaitedBacklog } from '../../limits/application-calls.js';
 import type { FlushScheduler } from './flush-scheduler.js';
 
 export interface BurstLimits {
@@ -21,12 +24,15 @@ export interface BurstLimits {
 /** The limit that caused QoS 0 messages to be dropped. */
 export type BurstRefusal = 'burst' | 'node_queue';
 
-export class Qos0BurstLimit {
+export class Qos0BurstLimit implements AwaitedBacklog {
   readonly #limits: BurstLimits;
   readonly #flushScheduler: FlushScheduler;
   #endsAtMs: number | undefined;
   #peakBytes = 0;
   refusal: BurstRefusal | undefined;
+  /** The size with the last message that was offered. */
+  bytes = 0;
+  onProgress: (() => void) | undefined;
 
   constructor(limits: BurstLimits, flushScheduler: FlushScheduler) {
     this.#limits = limits;
@@ -36,7 +42,21 @@ export class Qos0BurstLimit {
   /** Returns whether the queue may hold this many bytes of QoS 0. */
   admits(bytes: number): boolean {
     this.refusal ??= this.#refusalOf(bytes);
-    return this.refusal === undefined;
+    this.bytes = bytes;
+    if (this.refusal !== undefined) return false;
+    this.#flushScheduler.outboundMemory.application?.waitIfFull(this);
+    return true;
+  }
+
+  get makesCallsWait(): boolean {
+    const { burstBytes, highWaterBytes } = this.#limits;
+    return 2 * this.bytes > Math.min(burstBytes, this.#flushScheduler.outboundMemory.deferredShare(highWaterBytes));
+  }
+
+  /** Must be called when the client has caught up, or is gone. */
+  end(): void {
+    this.bytes = 0;
+    this.onProgress?.();
   }
 
   #refusalOf(bytes: number): BurstRefusal | undefined {

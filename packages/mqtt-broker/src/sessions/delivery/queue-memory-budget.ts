@@ -4,7 +4,6 @@
 //     queue does not count toward that, and a queue that holds most of the memory pauses only its own publishers.
 //   - When it is used up, the stalled queues lose their oldest messages, and then the largest (queue-ranking.ts).
 
-import type { ApplicationCalls } from '../../limits/application-calls.js';
 import { BackpressureGate, type BackpressureKinds, type PausablePublisher } from '../../limits/backpressure-gate.js';
 import type { QueuePolicy } from '../../limits/payload-limits.js';
 import { OutboundMemoryPool } from '../../network/buffers/outbound-memory-pool.js';
@@ -49,8 +48,6 @@ export class QueueMemoryBudget {
    * reaches that broker. The messages that arrive meanwhile are not dropped.
    */
   isMessageFromPeer = false;
-  /** Set while a message of the embedding application is dispatched. */
-  application: Pick<ApplicationCalls, 'waitIfFull'> | undefined;
 
   /** `sockets` tracks unsent socket bytes, which count against the same budget. */
   constructor(
@@ -66,6 +63,14 @@ export class QueueMemoryBudget {
     this.#sockets = sockets;
     this.bytesMax = bytesMax;
     this.#backlog = new BackpressureGate(kinds.queues, { bytesMax, messagesMax: Number.POSITIVE_INFINITY });
+  }
+
+  get application(): OutboundMemoryPool['application'] {
+    return this.#sockets.application;
+  }
+
+  set application(application: OutboundMemoryPool['application']) {
+    this.#sockets.application = application;
   }
 
   /** Whether pauseIfTight() needs to be called. Checked for every message. */

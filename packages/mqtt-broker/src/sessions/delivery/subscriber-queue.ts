@@ -136,8 +136,9 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> im
 
   /** Queues the item, or drops it and reports the drop for `who`. */
   push(item: T, who: QueueOwner): 'waits' | 'dropped' {
+    const { bytes } = this;
     const outcome = this.#push(item, who);
-    this.#deps.queueBudget.application?.waitIfFull(this);
+    this.#deps.queueBudget.application?.waitIfFull(this, outcome === 'waits' ? bytes : 0);
     return outcome;
   }
 
