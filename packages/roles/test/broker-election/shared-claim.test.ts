@@ -5,16 +5,19 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { BrokerPort } from '@robustmq/mqtt-broker/internal';
 import { Health, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { MemoryShardStorage, MemoryShards, StorageError } from '@robustmq/storage-adapter';
 import { BrokerClaim } from '../../src/broker-election/active-broker-election.js';
 import { allowsManyBrokers } from '../../src/broker-election/broker-mode.js';
 import { ClusterJoin } from '../../src/broker-election/broker-reachability.js';
 import { CLAIM_KEYS } from '../../src/broker-election/claim-record.js';
 import type { Node } from '../../src/node/node.js';
+import { startClaimedBroker } from '../../src/start/broker/fenced-broker-start.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {
@@ -111,6 +114,25 @@ describe('a broker that serves together with peers', () => {
     await cluster.meta.delete({ key: 'mqtt/brokers/2' });
     await second[Symbol.asyncDispose]();
     expect(await cluster.claim()).toBeUndefined();
+  });
+
+  it('leaves the broker list if its start is abandoned while it cannot fence a stopped broker', async () => {
+    const cluster = new Cluster();
+    const { meta } = cluster;
+    await meta.put(`${BROKER_KEYS.epochs}1`, json({ node: 2 }));
+    const storage = new MemoryShardStorage({ shards: new MemoryShards() });
+    opened.push(() => storage.close());
+    jest.spyOn(storage, 'fence').mockRejectedValue(new StorageError('UNAVAILABLE', 'no quorum'));
+    const [step, deadline] = [new AbortController(), new Error('the deadline has passed')];
+    const warn = (...line: readonly unknown[]) => {
+      if (String(line.at(-1)).includes('could not be evicted')) step.abort(deadline);
+    };
+    const logger = { ...nullLogger, level: 'warn', warn };
+    const claim = await cluster.place(1);
+    const deps = { claim, meta, sessions: meta, storage, clock, logger, steps: { note: () => {} } };
+    await expect(startClaimedBroker({ listeners: [] }, deps, step.signal)).rejects.toBe(deadline);
+    expect(await meta.get(`${BROKER_KEYS.brokers}1`)).toBeUndefined();
+    expect(claim.lost.aborted).toBe(false); // the caller would take that for a takeover, which has no deadline
   });
 
   it('waits for an exclusive broker, and then until the first of the peers has fenced it', async () => {

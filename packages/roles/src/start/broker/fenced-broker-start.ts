@@ -64,7 +64,7 @@ export async function startClaimedBroker(
     meta: claim.fenced(meta),
     sessions: claim.fenced(sessions),
     ...(join
-      ? { cluster: { ...join.cluster, isImpaired, onLost: (cause: unknown) => claim.lose(cause) } }
+      ? { cluster: { ...join.cluster, isImpaired, startSignal: signal, onLost: (cause: unknown) => claim.lose(cause) } }
       : {
           leaseExpiresAtMs: () => claim.exclusiveUntil.nowMs,
           leaseExpiresAtWallMs: () => claim.exclusiveUntil.wallMs,
