@@ -120,3 +120,26 @@ it('in a cluster, any call opens such a shard, and only on the node that has reg
   expect(await outcomeOf(() => lifeOf(owner).storage.describeShard(shard))).toBe('UNAVAILABLE');
   expect(await outcomeOf(() => lifeOf(owner).storage.append(shard, [{ payload: Buffer.from('first') }]))).toBe('done');
 });
+
+it.each([
+  ['claim', true, []],
+  ['claim', false, ['0:kept']],
+  ['creation', true, []],
+  ['creation', false, ['0:kept']],
+])('a %s settles a deletion with an unknown outcome (applied: %s)', async (next, isApplied, records) => {
+  const world = new SimulatedJournal(SMALL);
+  await using journal = await world.start();
+  const shard = await journal.storage.createShard('s');
+  await journal.storage.append(shard, [{ payload: Buffer.from('kept') }]);
+  const { deleteShard } = JournalMetadataStore.prototype;
+  jest.spyOn(JournalMetadataStore.prototype, 'deleteShard').mockImplementationOnce(async function (
+    this: JournalMetadataStore,
+    registered,
+  ) {
+    if (isApplied) await deleteShard.call(this, registered);
+    throw new JournalError('UNAVAILABLE', 'the response was lost');
+  });
+  await expect(journal.storage.deleteShard(shard)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  if (next === 'claim') await journal.storage.claim(7);
+  expect(await readAll(journal, await journal.storage.createShard('s'))).toEqual(records);
+});
