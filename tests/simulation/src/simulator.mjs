@@ -14,9 +14,9 @@ const RUNTIME = [
 
 /**
  * Each simulated process of a whole node has its own classes, which invalidates optimized code again and again. Without
- * V8's most expensive compiler, such runs need a fifth less CPU time. Node 20 has no other optimizing compiler.
+ * V8's most expensive compiler, such runs need a fifth less CPU time.
  */
-const WHOLE_NODES = Number.parseInt(process.versions.node, 10) > 20 ? ['--max-opt=2'] : [];
+const WHOLE_NODES = ['--max-opt=2'];
 
 /** A process that has grown beyond this is replaced after its job. Runs of whole nodes leave memory behind. */
 const RESIDENT_BYTES_MAX = 1.5 * 2 ** 30;
