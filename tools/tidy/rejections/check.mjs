@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Reports each discarded promise that can reject, in the given source directories. Default: all packages and servers.
-// See ../README.md.
+// A value from outside them counts as rejecting, so only the test passes a directory. See ../README.md.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
