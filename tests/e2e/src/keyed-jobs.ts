@@ -5,7 +5,7 @@ import { connect } from '../../../packages/mqtt-broker/src/client/index.js';
 import { cleanups } from './clients.js';
 import { eventually, until } from './eventually.js';
 
-export const KEYED_QUEUE = 'queues.billing = { filter = "orders/#", strategy = "hash_topic" }\n';
+export const KEYED_QUEUE = 'queues.billing = { filter = "orders/#", strategy = "hash_topic", consumers = ["*"] }\n';
 const KEYS = ['orders/a', 'orders/b', 'orders/c', 'orders/d'];
 const JOBS_PER_ROUND = 3;
 /** Without a pause between rounds, the jobs take the CPU time that a starting node needs. */
