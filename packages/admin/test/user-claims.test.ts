@@ -72,6 +72,39 @@ it('`users add` and `users set-claims` decide what a password may read, and `why
 });
 
 it.each([
+  'users add NAME',
+  'users add NAME --generate',
+  'users add NAME --generate --claim tenant=b',
+  'users set-claims NAME tenant=b',
+  'users set-claims NAME site=1',
+  'users set-claims NAME',
+  'users provision LIST --without-passwords --claim tenant=b --existing replace',
+])('`%s` changes a user of another customer only if it is confirmed', async (command) => {
+  const name = command.replace(/\W+/g, '_').toLowerCase();
+  const list = join(server.directory, 'names.txt');
+  writeFileSync(list, `${name}\n`);
+  const line = command.replace('NAME', name).replace('LIST', list);
+  await server.run(`users add ${name} --generate --claim tenant=a`);
+  const before = await userOf(name);
+  const conflict = expect.stringContaining(`the user ${name} exists with the claims tenant=a`);
+  expect(await server.run(line, { input: PASSWORD })).toEqual({ outcome: 'USAGE', text: conflict });
+  expect(await server.run(`${line} --dry-run`, { input: PASSWORD })).toEqual({ outcome: 0, text: conflict });
+  expect(await userOf(name)).toEqual(before);
+  expect((await server.run(`${line} --yes`, { input: PASSWORD })).outcome).toBe(0);
+  expect(await userOf(name)).not.toEqual(before);
+});
+
+it('a script needs no confirmation for a user without claims, or if it repeats them, and learns that the user existed', async () => {
+  const existed = { outcome: 0, text: expect.stringContaining('user script existed') };
+  expect((await server.run('users add script --generate')).text).not.toContain('existed');
+  expect(await server.run('users add script', { input: PASSWORD })).toEqual(existed);
+  expect((await server.run('users set-claims script tenant=a')).outcome).toBe(0);
+  expect(await server.run('users add script --generate --claim tenant=a')).toEqual(existed);
+  expect((await server.run('users set-claims script tenant=a site=1')).outcome).toBe(0);
+  expect(await userOf('script')).toMatchObject({ claims: { tenant: 'a', site: '1' } });
+});
+
+it.each([
   ['tenant', 'is not a claim'],
   ['tenant=', 'is empty'],
   ['tenant=a tenant=b', 'given twice'],

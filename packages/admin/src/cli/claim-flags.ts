@@ -15,3 +15,12 @@ export function parseClaims(pairs: readonly string[]): Claims {
   }
   return Object.fromEntries(claims);
 }
+
+export const formatClaims = (claims: Claims = {}): string =>
+  Object.entries(claims)
+    .map((pair) => pair.join('='))
+    .join(' ');
+
+/** Returns whether each claim of a user is among the given ones. If not, the user may be that of another customer. */
+export const repeatsClaims = (given: Claims, existing: Claims = {}): boolean =>
+  Object.entries(existing).every(([name, value]) => given[name] === value);
