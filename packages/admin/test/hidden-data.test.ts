@@ -2,6 +2,7 @@
 
 import { expect, it } from '@jest/globals';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { runAsPlugin } from '@robustmq/mqtt-broker/internal';
 import { z } from 'zod';
 import { LoginSessions } from '../src/http-api/login-sessions.js';
 import { OPERATIONS } from '../src/operations/operation-table.js';
@@ -58,4 +59,58 @@ it.each([
       ? expect.arrayContaining(['getClient', 'getRetainedMessage', 'listQueuedMessages', 'listStreamMessages'])
       : [],
   );
+});
+
+it.each([
+  ['view', 'allow subscribe user=ann #', false],
+  ['read', 'deny subscribe user=ann #', false],
+  ['read', 'allow subscribe user=ann #', true],
+] as const)('the role %s with the rule "%s" sees the errors that quote a payload: %s', async (role, rule, sees) => {
+  await using api = await DashboardFixture.start({
+    broker: {
+      auth: { acl: { rules: [rule, 'allow all #'] } },
+      engine: { queues: { logs: { deliveriesMax: 1 }, slow: { deliveriesMax: 2, retryDelayMs: 3_600_000 } } },
+    },
+  });
+  await api.logIn();
+  await new AccessStore(api.meta).setUser('ann', PASSWORD, { role });
+  const { value } = await new LoginSessions(api.meta, api.broker.clock).sign({ name: 'ann' });
+  const cookie = `${api.cookie?.split('=')[0]}=${value}`;
+  const { broker } = api.broker;
+  runAsPlugin('./json.mjs', () => {
+    broker.aedes.authorizePublish = (_client, { topic, payload }, done) => {
+      if (topic === 'fails') throw new Error(String(payload));
+      done(new Error(String(payload)));
+    };
+  });
+  const payload = Buffer.from(PAYLOAD);
+  for (const name of ['logs', 'slow']) {
+    await broker.work(name, `${name}/#`, (job) => Promise.reject(new Error(String(job.payload))));
+    await broker.publish({ topicName: `${name}/1`, payload, qos: 1 });
+  }
+  const client = await api.broker.connect({ clientId: 'inspected' });
+  for (const topicName of ['logs/1', 'fails']) client.publish({ topicName, payload });
+  const will = { topicName: 'will', payload, qos: 0, retain: false, properties: {} } as const;
+  expect((await api.broker.open().connect({ clientId: 'leaving', will })).reasonCode).toBe(0x87);
+  await api.broker.idle();
+
+  const withPayload = new Set<string>();
+  for (const [name, operation] of Object.entries(OPERATIONS))
+    for (const queue of operation.method === 'GET' && operation.role === 'view' ? ['logs', 'slow'] : []) {
+      const shape = operation.input instanceof z.ZodObject ? operation.input.shape : {};
+      const given = name === 'listEvents' ? {} : { ...NAMES, name: queue, action: 'publish' };
+      const fields = Object.entries(given).filter(([field]) => field in shape);
+      const { body } = await api.whileTimePasses(api.call(operation, Object.fromEntries(fields), { cookie }));
+      if (JSON.stringify(body).includes(PAYLOAD)) withPayload.add(name);
+    }
+  api.cookie = cookie;
+  for await (const [, { items }] of api.live('include=events')) {
+    const quoting = items.filter((event: object) => JSON.stringify(event).includes(PAYLOAD));
+    expect(quoting.map(({ topic }: { topic: string }) => topic).sort()).toEqual(
+      sees ? ['fails', 'logs/1', 'logs/1', 'will'] : [],
+    );
+    break;
+  }
+  const routes = ['getClient', 'getDiagnosis', 'listDeadLetters', 'listEvents', 'listRetryingJobs'];
+  expect([...withPayload].sort()).toEqual(sees ? expect.arrayContaining(routes) : []);
 });

@@ -189,6 +189,37 @@ it('counts what the session of a deleted user loses when its name gets other cla
   );
 });
 
+it("counts the new customer's queued messages that a moved device gets", async () => {
+  await provision(emqxFile('mover'), `${SUFFIX} --claim tenant=a`);
+  await expectReadable('mover', ['a/#']);
+  const login = { username: 'mover', password: PASSWORD };
+  const session = { ...login, clientId: 'mover', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const client = server.open();
+  await client.connect(session);
+  await client.subscribe(['+/moved'], { qos: 1 });
+  client.disconnect();
+  await client.closed;
+  for (const topic of ['a', 'b', 'b', 'c']) await server.run(`publish ${topic}/moved 1 --qos 1`);
+  const { text } = await server.run('users set-claims mover tenant=b --dry-run');
+  expect(text).toMatch(/get 2 queued messages that they may not read now.*would delete 1 queued message/);
+  const batch = await provision(
+    'username\nmover\n',
+    '--without-passwords --claim tenant=b --existing replace --dry-run',
+  );
+  expect(batch.text).toContain('2 queued messages that they may not read now');
+  expect((await server.run('users set-claims mover tenant=d --dry-run')).text).not.toContain('may not read now');
+});
+
+it('an exclusive filter must be wholly allowed, and `why` says so', async () => {
+  await provision(emqxFile('holder'), `${SUFFIX} --claim tenant=a`);
+  await expectReadable('holder', ['a/#']);
+  const filters = ['$exclusive/+/orders', '$exclusive/a/+', '+/news'];
+  expect(await server.readable(filters, { username: 'holder', password: PASSWORD })).toEqual(filters.slice(1));
+  expect((await server.run('why absent subscribe $exclusive/+/orders --user holder')).text).toMatch(
+    /may not subscribe.*Access rules: /s,
+  );
+});
+
 it('refuses a mistyped claim, but not one that has lost its last user', async () => {
   const services = await startServices();
   const file = (ofRule: string, ofQuota = 'tenant', listed = ['tenant']) => ({

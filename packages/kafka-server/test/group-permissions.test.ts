@@ -84,13 +84,27 @@ test.each([
 test.each([
   ['ann@other', 'ann'],
   ['amy', 'ann'],
-  ['lake', 'ann'],
   ['tenant@other', 'tenant'],
 ])('%s can use the group of %s', async (user, owner) => {
   await using server = await start();
   await (await server.as(owner)).commit();
   const other = await server.as(user);
   expect([await other.commit(), await other.count(), await other.delete(), await other.join()]).toEqual([0, 1, 0, 0]);
+});
+
+test('a user that may read more does not inherit the skips of a group, but can list and delete it', async () => {
+  await using server = await start();
+  const [ann, lake] = [await server.as('ann'), await server.as('lake')];
+  await ann.commit();
+  expect([await lake.join(), await lake.commit(), await ann.commit()]).toEqual([GROUP_DENIED, TOPIC_DENIED, 0]);
+  expect([await lake.count(), await lake.delete(), await lake.join()]).toEqual([1, 0, 0]);
+});
+
+test('a user succeeds one that may read nothing any more', async () => {
+  await using server = await start();
+  await (await server.as('ann')).commit();
+  await server.mqtt.broker.reconfigure({ rules: RULES.filter((rule) => !rule.includes('user=ann')), limits: {} });
+  expect(await (await server.as('amy')).commit()).toBe(0);
 });
 
 test.each([

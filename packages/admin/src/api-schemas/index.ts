@@ -14,6 +14,7 @@ export {
   User,
   UserBatch,
   UserList,
+  UserPreview,
 } from './access-control.js';
 export {
   AuditEntry,

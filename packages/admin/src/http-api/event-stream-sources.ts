@@ -4,7 +4,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Role, StreamEvents, TopicSummary } from '../api-schemas/index.js';
 import { findEvents } from '../operations/events.js';
 import { getMessageFlow, roundedRate } from '../operations/message-flow.js';
-import type { Services } from '../operations/operation.js';
+import { type Caller, payloadReaderOf, type Services } from '../operations/operation.js';
 import { getOverview } from '../operations/overview.js';
 import { TOPIC_ORDERS } from '../operations/peer-names.js';
 import { getTopic, listLiveMessages, mergeRows, samplingOf, toTopicSummary } from '../operations/topics.js';
@@ -37,7 +37,7 @@ export function streamSources({ clock, cluster }: Services<'cluster'>): StreamSo
         () =>
           shareOverview(() => run(getOverview, {})),
     },
-    events: { everyMs: 500, role: 'view', start: () => pollEvents(cluster, clock) },
+    events: { everyMs: 500, role: 'view', start: (_, { caller }) => pollEvents(cluster, clock, caller) },
     topics: {
       everyMs,
       role: 'view',
@@ -88,7 +88,7 @@ function ifChanged<Data extends object>(ask: () => Promise<Data>): () => Promise
 }
 
 /** The first poll returns the newest events. Later polls return only new or updated events. */
-function pollEvents(cluster: PeerQueryFanOut, clock: Clock): Poller<'events'> {
+function pollEvents(cluster: PeerQueryFanOut, clock: Clock, caller: Caller): Poller<'events'> {
   let sinceMs = 0;
   let beforeMs = 0;
   let isFirst = true;
@@ -100,7 +100,7 @@ function pollEvents(cluster: PeerQueryFanOut, clock: Clock): Poller<'events'> {
       reported.clear();
     }
     beforeMs = nowMs;
-    const { items } = await findEvents(cluster, { limit: EVENTS_MAX, sinceMs });
+    const { items } = await findEvents(cluster, { limit: EVENTS_MAX, sinceMs, reader: payloadReaderOf(caller) });
     const changed = items.filter(({ id, occurrences }) => reported.get(id) !== occurrences);
     for (const { id, occurrences } of changed) reported.set(id, occurrences);
     for (const id of reported.keys()) if (reported.size > 4 * EVENTS_MAX) reported.delete(id); // evict the oldest

@@ -27,7 +27,7 @@ import {
   withCounts,
   withDisconnect,
 } from './message-deletion.js';
-import { type Caller, type Context, defineOperation } from './operation.js';
+import { type Caller, type Context, defineOperation, payloadReaderOf } from './operation.js';
 import { invalidField, OperationError } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
@@ -97,7 +97,7 @@ export const getClient = defineOperation({
     const { cluster, caller } = context;
     const [{ client, node, missing }, events] = await Promise.all([
       requireClient(context, id),
-      findEvents(cluster, { client: id, limit: RECENT_EVENTS_MAX }),
+      findEvents(cluster, { client: id, limit: RECENT_EVENTS_MAX, reader: payloadReaderOf(caller) }),
     ]);
     const { expirySeconds, keepAliveS, oldestMs, subscriptions, will } = client;
     const names = subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));

@@ -7,7 +7,7 @@ import { deadLetterEnds } from '../peer-queries/inspection-query-schemas.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
-import { defineOperation, hasRole } from './operation.js';
+import { defineOperation, payloadReaderOf } from './operation.js';
 import { invalidField, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor } from './paging.js';
 import { askForCoordinator, queueName } from './share-groups.js';
@@ -50,10 +50,10 @@ export const listRetryingJobs = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ name: queueName, topicFilter: topicFilter.optional(), ...PAGE }),
   output: RetryingJobList,
-  run: async ({ cursor, ...input }, { cluster }) => {
+  run: async ({ cursor, ...input }, { cluster, caller }) => {
     const from = Number(decodeCursor(cursor) ?? 0);
     if (!Number.isSafeInteger(from)) throw invalidCursor();
-    const page = await ask(cluster, 'retrying jobs', { ...input, from });
+    const page = await ask(cluster, 'retrying jobs', { ...input, from, reader: payloadReaderOf(caller) });
     return { ...page, nextCursor: page.nextCursor && encodeCursor(page.nextCursor) };
   },
 });
@@ -67,7 +67,7 @@ export const listDeadLetters = defineOperation({
   input: z.strictObject({ name: queueName, topicFilter: topicFilter.optional(), ...PAGE }),
   output: DeadLetterList,
   run: async (input, { cluster, caller }) => {
-    const reader = hasRole(caller, 'read') ? { username: caller.username } : undefined;
+    const reader = payloadReaderOf(caller);
     const page = await ask(cluster, 'dead letters', { ...input, cursor: decodeCursor(input.cursor), reader });
     return { ...page, nextCursor: page.nextCursor && encodeCursor(page.nextCursor) };
   },

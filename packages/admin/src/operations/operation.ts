@@ -9,6 +9,7 @@ import type { Node } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { type Method, Preview, Result, Role } from '../api-schemas/index.js';
+import type { PayloadReader } from '../peer-queries/inspection-query-schemas.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { AuditKind } from './audit-log.js';
 
@@ -24,6 +25,10 @@ export interface Caller {
 
 export const hasRole = (caller: Pick<Caller, 'role'>, role: Role): boolean =>
   Role.options.indexOf(caller.role) >= Role.options.indexOf(role);
+
+/** For the queries whose results can quote a payload. */
+export const payloadReaderOf = (caller: Caller): PayloadReader | undefined =>
+  hasRole(caller, 'read') ? { username: caller.username } : undefined;
 
 interface MetadataServices {
   /** The name of the running program, for suggested commands. */

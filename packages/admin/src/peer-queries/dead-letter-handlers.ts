@@ -6,6 +6,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import { toTimestamp } from '../api-schemas/common-fields.js';
 import type { DeadLetterSummary } from '../api-schemas/index.js';
 import { messageOf } from './message-to-json.js';
+import { mayReadPayload, WITHHELD, whyUnreadable } from './payload-access.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 import { toRefusal } from './queue-change-handlers.js';
 
@@ -25,23 +26,18 @@ const toSummary = ({ id, topicName: topic, attempts, failedAtMs, reason }: DeadL
   reason,
 });
 
-/** A caller without a user name has no access rules. */
-const whyUnreadable = (broker: RunningBroker, username: string | undefined, topicName: string): string | undefined =>
-  username === undefined ? undefined : broker.access.whyUnreadable(username, topicName);
-
 export function listDeadLetters(
   { name, reader, ...query }: Input<'dead letters'>,
   broker: RunningBroker,
 ): Promise<QueryResult<'dead letters'>> {
-  const keyOf = ({ idempotencyKey: key, topicName }: DeadLetter) =>
-    key && reader && whyUnreadable(broker, reader.username, topicName) === undefined
-      ? { idempotencyKey: cut(key, KEY_LENGTH_MAX) }
-      : undefined;
+  const textsOf = ({ idempotencyKey: key, topicName, reason }: DeadLetter) =>
+    mayReadPayload(broker, reader, topicName)
+      ? { reason: cut(reason), ...(key && { idempotencyKey: cut(key, KEY_LENGTH_MAX) }) }
+      : { reason: WITHHELD };
   const toItem = (one: DeadLetter) => ({
     ...toSummary(one),
-    ...keyOf(one),
+    ...textsOf(one),
     topic: cut(one.topicName),
-    reason: cut(one.reason),
   });
   return broker.queues
     .deadLetters(name, query)
@@ -56,7 +52,7 @@ export async function readDeadLetter(
   if (letter === undefined)
     return { refusal: { code: 'NOT_FOUND', message: `the queue ${name} has no dead letter ${JSON.stringify(id)}` } };
   if ('refusal' in letter) return letter;
-  const why = whyUnreadable(broker, username, letter.topicName);
+  const why = whyUnreadable(broker, { username }, letter.topicName);
   if (why !== undefined)
     return { refusal: { code: 'PERMISSION_DENIED', message: `the user ${username} may not read this topic: ${why}` } };
   const payload = { payload: letter.payload.subarray(0, PAYLOAD_BYTES_MAX), payloadBytes: letter.payload.length };
@@ -94,16 +90,16 @@ export function dismissAllDeadLetters(
 }
 
 export function listRetryingJobs(
-  { name, ...query }: Input<'retrying jobs'>,
-  { queues }: RunningBroker,
+  { name, reader, ...query }: Input<'retrying jobs'>,
+  broker: RunningBroker,
 ): Promise<QueryResult<'retrying jobs'>> {
-  return queues.retrying(name, query).then((page) => {
+  return broker.queues.retrying(name, query).then((page) => {
     const items = page.items.map(({ id, topicName, attempt, dueAtMs, reason }) => ({
       id,
       topic: topicName && cut(topicName),
       attempt,
       dueAt: toTimestamp(dueAtMs),
-      lastError: reason,
+      lastError: reason && (mayReadPayload(broker, reader, topicName) ? reason : WITHHELD),
     }));
     return { result: { items, total: page.total, nextCursor: page.next?.toString() } };
   }, refused);

@@ -16,7 +16,7 @@ import {
   withPositions,
 } from './committed-offsets.js';
 import type { Group, GroupDeps } from './group.js';
-import { type GroupReader, readsLess, withReader } from './group-readers.js';
+import { type GroupReader, readsLess, readsMore, withReader } from './group-readers.js';
 import type * as members from './membership.js';
 import { topicsOf } from './membership.js';
 
@@ -92,7 +92,7 @@ export class GroupRequests {
 
   async join(input: { member: members.JoiningMember; isIdRequired: boolean }): Promise<members.JoinResult> {
     const { member, isIdRequired } = input;
-    if (!mayRead(this.#denied, member.topics) || !this.#mayActAs([member])) return DENIED;
+    if (!this.#mayConsume(member.topics) || !this.#mayActAs([member])) return DENIED;
     this.#recordReader(member.topics);
     const newMemberId = `${(member.instanceId ?? member.clientId).slice(0, 100).toWellFormed()}-${this.#deps.randomId()}`;
     return await this.#membership.join(member, { newMemberId, isIdRequired }, this.#deps.clock.now());
@@ -202,6 +202,16 @@ export class GroupRequests {
     return mayRead(this.#denied, topicsOf(own.length > 0 && own.length === named.length ? own : all));
   }
 
+  /** A client that may read more than the group can inspect and delete it, but would inherit its skips as a consumer. */
+  #mayConsume(streams: readonly string[]): boolean {
+    const { topics, rules } = this.#deps;
+    const inheritsSkips = (client: GroupReader): boolean => {
+      const topic = streams.includes(client.stream) && topics.by('name').get(client.stream);
+      return !!topic && readsMore(client, this.#group.readers, topic, rules);
+    };
+    return mayRead(this.#denied, streams) && !this.#access.readers?.some(inheritsSkips);
+  }
+
   /** Returns whether the group's readers have changed. */
   #recordReader(streams: readonly string[]): boolean {
     const { topics, rules } = this.#deps;
@@ -253,9 +263,12 @@ export class GroupRequests {
   #commit(requested: Commits, scope: 'group' | 'client'): ErrorName[] {
     const topics = this.#deps.topics.by('name');
     const changed = new Map<string, TopicOffsets>();
+    const refused = new Set(
+      [...new Set(requested.map(({ name }) => name))].filter((name) => !this.#mayConsume([name])),
+    );
     const commit = (name: string, { partitionIndex: index, committedOffset, committedMetadata }: Commit): ErrorName => {
       const topic = topics.get(name);
-      if (!mayRead(this.#denied, [name])) return 'TOPIC_AUTHORIZATION_FAILED';
+      if (refused.has(name)) return 'TOPIC_AUTHORIZATION_FAILED';
       if (!topic || index < 0 || index >= topic.partitions) return 'UNKNOWN_TOPIC_OR_PARTITION';
       const value = { offset: committedOffset, metadata: committedMetadata ?? '' };
       if (Buffer.byteLength(value.metadata) > METADATA_BYTES_MAX) return 'OFFSET_METADATA_TOO_LARGE';

@@ -12,11 +12,18 @@ export interface DeniedRequest {
   readonly topic: string;
 }
 
+/** Why a handler has refused a request, or has failed. */
+export interface Explanation {
+  readonly why: string;
+  /** `why` with the handler's own text, if that may quote a payload. */
+  readonly unredacted?: string | undefined;
+}
+
 export class DenialCause {
   readonly #acl: Acl | undefined;
   readonly #reserved: Authorizer;
   /** The reasons that handlers have given, until the denial is reported. */
-  readonly #explained = new WeakMap<ClientIdentity, Map<string, string>>();
+  readonly #explained = new WeakMap<ClientIdentity, Map<string, Explanation>>();
 
   constructor(acl: Acl | undefined, reserved: Authorizer = reservedTopicsAuthorizer) {
     this.#reserved = reserved;
@@ -24,13 +31,13 @@ export class DenialCause {
   }
 
   /** Records why a handler is denying a request. */
-  explain(client: ClientIdentity, { action, topic }: DeniedRequest, why: string): void {
-    const reasons = this.#explained.get(client) ?? new Map<string, string>();
+  explain(client: ClientIdentity, { action, topic }: DeniedRequest, why: Explanation): void {
+    const reasons = this.#explained.get(client) ?? new Map<string, Explanation>();
     this.#explained.set(client, reasons.set(`${action} ${topic}`, why));
   }
 
   /** Returns and forgets the reason that a handler has given. */
-  takeExplanation(client: ClientIdentity, { action, topic }: DeniedRequest): string | undefined {
+  takeExplanation(client: ClientIdentity, { action, topic }: DeniedRequest): Explanation | undefined {
     const reasons = this.#explained.get(client);
     const why = reasons?.get(`${action} ${topic}`);
     reasons?.delete(`${action} ${topic}`);

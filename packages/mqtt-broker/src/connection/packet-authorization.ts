@@ -3,7 +3,7 @@
 // Synchronous results are returned synchronously, so the fast path creates no promise.
 
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
-import type { DeniedRequest } from '../access/denial-cause.js';
+import type { DeniedRequest, Explanation } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { LinkToSession } from '../engine/contract/engine-contract.js';
@@ -157,13 +157,13 @@ const REFUSALS = {
 export function reportRefused(
   { denials, limitReporter }: Pick<ConnectionDeps, 'denials' | 'limitReporter'>,
   { clientId, username }: ClientIdentity,
-  { action, topic, why }: DeniedRequest & { readonly why: () => string },
+  { action, topic, why, unredacted }: DeniedRequest & Pick<Explanation, 'unredacted'> & { readonly why: () => string },
 ): void {
   denials.log({ clientId, username, action, topic }, () => {
     const what = action === 'publish' ? 'a message was refused' : 'a subscription was refused';
-    return `${what}: ${why()}`;
+    return `${what}: ${unredacted ?? why()}`;
   });
-  limitReporter.events.add('refused', { client: clientId, user: username, topic, action, reason: why });
+  limitReporter.events.add('refused', { client: clientId, user: username, topic, action, reason: why, unredacted });
 }
 
 /** Reports a request that the access rules or a hook have denied. */
@@ -173,6 +173,6 @@ export function reportDenied(
   { action, topic }: DeniedRequest,
 ): void {
   const explanation = deps.denialCause.takeExplanation(client, { action, topic });
-  const why = () => explanation ?? deps.denialCause.of(client, { action, topic });
-  reportRefused(deps, client, { action, topic, why });
+  const why = () => explanation?.why ?? deps.denialCause.of(client, { action, topic });
+  reportRefused(deps, client, { action, topic, why, unredacted: explanation?.unredacted });
 }

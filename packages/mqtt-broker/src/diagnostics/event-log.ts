@@ -39,6 +39,8 @@ export interface EventFields {
   readonly quota?: string | undefined;
   /** If this is a function, it is called only for the first of several merged events. */
   readonly reason: string | (() => string);
+  /** The reason with the text of a worker or a plug-in, which may quote the payload. Only for those who may read it. */
+  readonly unredacted?: string | undefined;
 }
 
 export interface BrokerEvent extends EventFields {
@@ -129,6 +131,7 @@ export class EventLog {
       count,
     };
     if (fields.quota !== undefined) event.quota = fields.quota;
+    if (fields.unredacted !== undefined) event.unredacted = truncate(fields.unredacted);
     const bytes = bytesOf(event);
     ring.events.push(event);
     ring.bytes += bytes;
@@ -153,9 +156,9 @@ export class EventLog {
     return largest;
   }
 
-  #trace(kind: EventKind, { client = '', user, address = '', topic, action, reason }: EventFields): void {
+  #trace(kind: EventKind, { client = '', user, address = '', topic, action, reason, unredacted }: EventFields): void {
     const host = address.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-    const say = () => [kind, action, textOf(reason)].filter(Boolean).join(': ');
+    const say = () => [kind, action, unredacted ?? textOf(reason)].filter(Boolean).join(': ');
     this.traces.note({ clientId: client, username: user, peer: { address: host } }, { way: 'broker', topic, say });
   }
 
@@ -248,7 +251,7 @@ function truncate(text: string | undefined): string | undefined {
   return text !== undefined && text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text;
 }
 
-function bytesOf({ client = '', user = '', topic = '', reason }: BrokerEvent): number {
+function bytesOf({ client = '', user = '', topic = '', reason, unredacted = '' }: BrokerEvent): number {
   // These strings count twice, because the merge key repeats them.
-  return EVENT_BYTES + 2 * (client.length + user.length + topic.length) + reason.length;
+  return EVENT_BYTES + 2 * (client.length + user.length + topic.length) + reason.length + unredacted.length;
 }

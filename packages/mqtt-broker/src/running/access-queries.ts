@@ -13,7 +13,8 @@ import { checkClient } from '../api/in-process/broker-arguments.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from '../connection/authorization-dry-run.js';
 import type { PermissionChanges, PermissionComparison } from '../operations/admin/acl-change-preview.js';
 import type { EngineQueries } from '../operations/admin/engine-queries.js';
-import type { PreviewedDeletion } from '../operations/backlog/deletion-preview.js';
+import type { MessageCount } from '../operations/backlog/backlog-counter.js';
+import type { RuleChange as PermissionsChange, PreviewedDeletion } from '../operations/backlog/deletion-preview.js';
 import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.js';
 import { check, checkStrings } from '../protocol/errors.js';
 import type { ClientConnections } from './client-connections.js';
@@ -98,6 +99,17 @@ export class AccessQueries {
 
   /** Counts the messages that would be deleted if these users got other claims. */
   async previewClaims(users: ReadonlyMap<string, Claims>): Promise<PreviewedDeletion | undefined> {
+    const change = this.#withClaims(users);
+    return change && (await this.#admin.deletionPreview.ofRules(change));
+  }
+
+  /** @internal Counts the queued messages that these users could read only with the other claims. */
+  async previewReadable(users: ReadonlyMap<string, Claims>): Promise<MessageCount | undefined> {
+    const change = this.#withClaims(users);
+    return change && (await this.#admin.deletionPreview.newlyReadable(change));
+  }
+
+  #withClaims(users: ReadonlyMap<string, Claims>): PermissionsChange | undefined {
     const { permissions: before } = this.#connections.deps;
     if (before === undefined) return undefined;
     const known = new WeakMap<ClientIdentity, ClientIdentity>();
@@ -118,7 +130,7 @@ export class AccessQueries {
       maySubscribe: (client, filter, request) => before.maySubscribe(next(client), filter, request),
     } satisfies Partial<PolicyPermissions>;
     // Any rule may decide otherwise.
-    return await this.#admin.deletionPreview.ofRules({ before, after, changed: [DENY_ALL], disconnects: true });
+    return { before, after, changed: [DENY_ALL], disconnects: true };
   }
 
   /**

@@ -5,9 +5,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
-import type { DeniedRequest } from '../../access/denial-cause.js';
+import type { DeniedRequest, Explanation } from '../../access/denial-cause.js';
 import { withoutPrefix } from '../../access/fail-closed-authorizer.js';
-import { naming } from '../../access/refusal-reasons.js';
 import { isThenable, notify } from '../../access/safe-callbacks.js';
 import type { DeliverHookResult, PublishHookResult, SubscribeHookResult } from '../../connection/broker-hooks.js';
 import type { PublishPacket, SubscriptionRequest } from '../../protocol/packets.js';
@@ -16,6 +15,7 @@ import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, resumed } from './default-handlers.js';
 import { forwardChange, grantedRequest, type Ignore, publishChange } from './handler-changes.js';
 import { asPublish, asSubscription, REFUSED, setPayloadCopy } from './packet-conversion.js';
+import { explanationOf } from './plugin-bindings.js';
 import { pluginOf, reactingTo } from './plugin-context.js';
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
@@ -33,15 +33,15 @@ export const ignoring =
 /** Returns the error for a handler's invalid result, and records it as the reason why the request is undecided. */
 export function invalidResult(client: Client, handler: keyof Handlers, error: unknown): TypeError {
   const plugin = pluginOf.get(client.broker[handler]);
-  const failure = naming(plugin, `${handler} left an invalid result: ${asError(error).message}`);
+  const failure = explanationOf({ plugin, handler }, 'left an invalid result', asError(error).message);
   if (plugin !== undefined) client.lastCall = { plugin, failure };
-  return new TypeError(failure);
+  return new TypeError(failure.unredacted ?? failure.why);
 }
 
 /** Explains a refusal by the handler that has just called back. */
-function whyRefused(client: Client, handler: keyof Handlers, error: unknown): string {
+function whyRefused(client: Client, handler: keyof Handlers, error: unknown): Explanation {
   const plugin = pluginOf.has(client.broker[handler]) ? client.lastCall?.plugin : undefined;
-  return naming(plugin, `${handler} refused it${error ? `: ${asError(error).message}` : ''}`);
+  return explanationOf({ plugin, handler }, 'refused it', error ? asError(error).message : undefined);
 }
 
 /**
@@ -93,7 +93,7 @@ export function checkSubscribe(
       const topic = typeof granted.topic === 'string' ? prefix + granted.topic : granted.topic;
       return grantedRequest(request, { ...granted, topic }, ignoring(client.broker, 'authorizeSubscribe'));
     } catch (invalid) {
-      client.explainDenial(denied, invalidResult(client, 'authorizeSubscribe', invalid).message);
+      client.explainDenial(denied, { why: invalidResult(client, 'authorizeSubscribe', invalid).message });
       return 'deny';
     }
   });
@@ -126,7 +126,7 @@ export function checkForward(
   const given = reactingTo(message, () => owner.authorizeForward(client, packet));
   if (!given) {
     if (pluginOf.has(owner.authorizeForward))
-      client.reportWithheld(message.topicName, whyRefused(client, 'authorizeForward', undefined));
+      client.reportWithheld(message.topicName, whyRefused(client, 'authorizeForward', undefined).why);
     return 'drop';
   }
   // Throw on an invalid result instead of dropping the message, so that a persistent session keeps it.

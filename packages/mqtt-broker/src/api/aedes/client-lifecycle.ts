@@ -124,7 +124,7 @@ export class ClientLifecycle implements TrackedClient {
 
   #naming(handler: ConnectHandler, why: string): string {
     const { broker, lastCall } = this.#client;
-    return pluginOf.has(broker[handler]) && why !== lastCall?.failure ? naming(lastCall?.plugin, why) : why;
+    return pluginOf.has(broker[handler]) && why !== lastCall?.failure.why ? naming(lastCall?.plugin, why) : why;
   }
 
   #refuseBy(handler: ConnectHandler, error: unknown, otherwise: string): Refusal {

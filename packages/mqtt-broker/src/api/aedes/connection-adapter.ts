@@ -197,7 +197,7 @@ export class ConnectionAdapter implements Extension {
         if (outcome !== 'deny') return;
         const why = `${HANDLERS[action]} changed it to ${topicOf(result)}, which the client may not use`;
         const denied = { action, topic: topicOf(request) };
-        this.#deps.connections.denialCause.explain(port, denied, naming(this.pluginsFor(action), why));
+        this.#deps.connections.denialCause.explain(port, denied, { why: naming(this.pluginsFor(action), why) });
       });
     });
   }
@@ -206,7 +206,8 @@ export class ConnectionAdapter implements Extension {
   #reportingFailure<Request>(port: ClientIdentity, { action, topic }: DeniedRequest, checked: Checked<Request>) {
     return whenSettled(checked, (outcome) => {
       const failure = outcome === 'undecided' ? this.#deps.clients.get(port)?.lastCall?.failure : undefined;
-      if (failure !== undefined) reportRefused(this.#deps.connections, port, { action, topic, why: () => failure });
+      if (failure !== undefined)
+        reportRefused(this.#deps.connections, port, { ...failure, action, topic, why: () => failure.why });
     });
   }
 }

@@ -95,7 +95,8 @@ export class DeadLetterStore {
       client: shareName(name),
       topic: message.topicName,
       action: 'dead letter',
-      reason: `${reason}; it ${outcome}`,
+      reason: `its delivery failed; it ${outcome}`,
+      unredacted: `${reason}; it ${outcome}`,
     });
   }
 
