@@ -43,7 +43,7 @@ const userOf = (name: string) => new AccessStore(meta()).user(name);
 const emqxFile = (name: string, hash = HASHES[SUFFIX], isSuperuser = false) =>
   `user_id,password_hash,salt,is_superuser\n${name},${hash},${SALT},${isSuperuser}\n`;
 
-function provision(text: string, flags: string, input = '') {
+function provision(text: string | Buffer, flags: string, input = '') {
   const file = join(server.directory, 'users.csv');
   writeFileSync(file, text);
   return server.run(`users provision ${file} ${flags} --yes`.replace('  ', ' '), { input });
@@ -137,6 +137,9 @@ it.each([
   [`${emqxFile('x')}y,$2b$10$${'a'.repeat(53)},,false`, SUFFIX, 'users.csv:3: the hash is bcrypt'],
   [emqxFile('x'), `${SUFFIX} --user-id-type clientid`, 'logins by client id'],
   [emqxFile('x').replace(SALT, '1.23457E+14'), SUFFIX, 'users.csv:2: a spreadsheet has rounded the salt'],
+  [emqxFile('x').replace(SALT, 'NULL'), SUFFIX, 'users.csv:2: the salt is the mark of a missing value'],
+  [Buffer.from(emqxFile('x').replace(SALT, '\x9f\xe3'), 'latin1'), SUFFIX, 'a binary salt'],
+  ['username,tenant\nx,a\ny,\\N\n', '--without-passwords --claim-column tenant', 'users.csv:3: the claim "\\N" is the'],
   [emqxFile('x'), '--output never.csv', "this is EMQX's import format"],
   ['username,tenant\nx,a\ny,\n', '--without-passwords --claim-column tenant', 'users.csv:3: the claim tenant is empty'],
 ])('stores nothing in case %#', async (text, flags, why) => {

@@ -1,6 +1,6 @@
 // CSV (RFC 4180) as spreadsheets read and write it. A leading apostrophe marks a cell as text, and is not part of it.
 
-export interface ExactCell {
+interface ExactCell {
   readonly text: string;
   readonly isQuoted: boolean;
 }
@@ -27,7 +27,9 @@ export function parseCsv(text: string, delimiter: string): CsvRow[] {
     line += whole.split('\n').length - 1;
     if (end === delimiter) continue;
     while (row.cells.at(-1) === '') row.cells.pop();
-    if (row.cells.length > 0 && !row.cells[0]?.startsWith('# ')) rows.push(row);
+    // A spreadsheet quotes a comment that contains the delimiter, but adds no cells to it.
+    const isComment = row.cells[0]?.startsWith('# ') && (row.cells.length === 1 || !row.exact[0]?.isQuoted);
+    if (row.cells.length > 0 && !isComment) rows.push(row);
     row = { line, cells: [], exact: [], isMalformed: false };
   }
   return rows;
@@ -36,11 +38,12 @@ export function parseCsv(text: string, delimiter: string): CsvRow[] {
 /** Exports also write `="007"` to keep leading zeros. */
 const textOf = (cell: string): string => cell.trim().replace(/^'|^="([^"]*)"$/, '$1');
 
-export const ROUNDED_NUMBER = /^\d[.,]?\d*E\+\d+$/i;
-
-/** The error of a formula in any language, such as `#N/A`, `#NAME?`, `#¡VALOR!` or LibreOffice's `Err:502`. */
-export const SPREADSHEET_ERROR =
-  /^(#[\u00a1\u00bf]?[\p{Lu}/0_ ]+[!?]|#\p{Lu}[/.]\p{Lu}\.?|#(NV|NB|YOK|SAKNAS|PUUTTUU|GETTING_DATA)|Err:\d{3})$/u;
+/** Headers with equal keys differ only in case, spaces and punctuation. */
+export const keyOf = (header: string): string =>
+  header
+    .normalize()
+    .toLowerCase()
+    .replace(/[\s_.:-]/g, '');
 
 /** The words that can be part of a number, a time, a date or a boolean. */
 const VALUE_WORD =

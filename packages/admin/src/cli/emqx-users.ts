@@ -5,7 +5,6 @@ import { type HashAlgorithm, importHash } from '@robustmq/mqtt-broker/access';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { ROUNDED_NUMBER } from './csv.js';
 import type { UserList } from './user-list.js';
 
 export interface HashFlags {
@@ -55,7 +54,9 @@ export function algorithmOf(flags: HashFlags): HashAlgorithm | undefined {
 /** Errors: USAGE, with the first line that cannot be imported. */
 export function emqxUsersOf(list: UserList, file: string, algorithm: HashAlgorithm): Map<string, EmqxUser> {
   const hashes = list.column('password_hash');
-  const [salts, superusers, namespaces] = ['salt', 'is_superuser', 'namespace'].map((name) =>
+  const usesSalt = algorithm.name === 'pbkdf2' || algorithm.saltPosition !== 'disable';
+  const salts = usesSalt && list.hasColumn('salt') ? list.column('salt', 'salt') : undefined;
+  const [superusers, namespaces] = ['is_superuser', 'namespace'].map((name) =>
     list.hasColumn(name) ? list.column(name) : undefined,
   );
   const users = new Map<string, EmqxUser>();
@@ -67,8 +68,6 @@ export function emqxUsersOf(list: UserList, file: string, algorithm: HashAlgorit
         throw new TypeError(
           'namespaces are not supported: rename that column, and make it a claim with --claim-column',
         );
-      if (ROUNDED_NUMBER.test(user.salt))
-        throw new TypeError('a spreadsheet has rounded the salt: use the file as it was exported');
       importHash(algorithm, user);
     } catch (error) {
       throw refused(`${file}:${line}: ${errorMessage(error)}`);

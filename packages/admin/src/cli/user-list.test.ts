@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { formatCsvRow } from './csv.js';
 import { parseUserList } from './user-list.js';
 
-const namesOf = (text: string, column?: string) => [...parseUserList(text, 'list', column).lines.keys()];
+const namesOf = (text: string, column?: string) => [...parseUserList(text, 'list', { column }).lines.keys()];
 
 it.each([
   'pump-1\n007',
@@ -27,10 +27,13 @@ it.each([
   ['user\na\nuser\nb', 'list:3: the header is repeated'],
   ['a\n"b\nc', 'list:2: a quoted cell does not end'],
   ['user\nliving room\nTotal: 1', 'list:3: "Total: 1" is a result'],
-  ['user\n-----\na', 'list:2: the name has no letter'],
+  ['user\n-----\na', 'list:2: the name "-----" is the mark of a missing value'],
   ['3.56938E+14', 'list:1: a spreadsheet has rounded'],
-  ['a\n#N/A', 'list:2: "#N/A" is a result'],
+  ['a\n#N/A', 'list:2: the name "#N/A" is a spreadsheet'],
   ['pump\u20131', 'list:1: the name contains a typographic dash'],
+  ['user\n+-+\na', 'list:2: the name has no letter'],
+  ['[\n  {"user_id": "a"}\n]', 'list:1: this is JSON'],
+  ['user,salt\n"# a",1', 'list:2: "# a" starts with #'],
   ['x'.repeat(513), 'list:1: the name is longer'],
 ])('refuses %j', (text, message) => expect(() => namesOf(text)).toThrow(message));
 
@@ -45,13 +48,15 @@ it.each([
 
 it('reads passwords exactly, refuses unclear ones, and warns of an unused column', () => {
   const passwordOf = (cell: string) =>
-    parseUserList(`user,Password\r\na,${cell}\r\n`, 'list', undefined, 'password').passwords.get('a');
+    parseUserList(`user,Password\r\na,${cell}\r\n`, 'list', { passwordColumn: 'password' }).passwords.get('a');
   expect(['x y', '" x,"""', `"'x"`, '="007"'].map(passwordOf)).toEqual(['x y', ' x,"', "'x", '007']);
   for (const cell of ['', ' x', "'x", '1.2E+11']) expect(() => passwordOf(cell)).toThrow(/list:2: .*password/);
   expect(parseUserList('user,MQTT password\na,b', 'list').remark).toContain('"MQTT password" is ignored');
 });
 
-const passwordsOf = (text: string) => [...parseUserList(text, 'list', undefined, 'password').passwords.values()];
+const passwordsOf = (text: string) => [
+  ...parseUserList(text, 'list', { passwordColumn: 'password' }).passwords.values(),
+];
 
 it.each([
   ...['#N/A', '#NAME?', '#DIV/0!', '#NV', '#¡VALOR!', '#Н/Д', 'Err:502'].map((cell) => [cell, "a spreadsheet's error"]),
@@ -83,4 +88,69 @@ it('tells the style of a file from the ends of a password', () => {
   expect(() => passwordsOf('user,password\na,x1\nb,y1,\n')).toThrow('list:3: the line has more delimiters');
   expect(() => passwordsOf('user, password\na,  x1\n')).toThrow('a space at one end');
   expect(() => passwordsOf('user,password\na,x\u200by\nb,#N/A\nc,\n')).toThrow(/invisible.*also refused: line 3, 4/);
+});
+
+const HEADERS = { name: 'user_id', claim: 'tenant', salt: 'salt', password: 'password' } as const;
+const KINDS = ['name', 'claim', 'salt', 'password'] as const;
+
+/** Returns what is stored for a cell of EMQX's file, whose other cells are plain. */
+function stored(kind: keyof typeof HEADERS, cell: string): string | undefined {
+  const row = KINDS.map((one) => (one === kind ? cell : `some-${one}`));
+  const text = `${KINDS.map((one) => HEADERS[one])}\n${row}\n`;
+  const list = parseUserList(text, 'list', { column: 'user_id', passwordColumn: 'password' });
+  if (kind === 'name') return [...list.lines.keys()][0];
+  return (kind === 'password' ? list.passwords : list.column(HEADERS[kind], kind)).get('some-name');
+}
+
+it.each([
+  ...[
+    'NULL',
+    '"NULL"',
+    'null',
+    '\\N',
+    'NaN',
+    'None',
+    'undefined',
+    'N/A',
+    '(null)',
+    '<NA>',
+    '[NULL]',
+    '(blank)',
+    '-',
+    '#####',
+  ],
+  ...['#N/A', '#REF!', 'Err:502', '1.2E+11', '01-Mar', '=B2', '\\x6162', "b'ab'", "'007"],
+])('no kind of cell stores %s', (cell) => {
+  for (const kind of KINDS) expect(() => stored(kind, cell)).toThrow(new RegExp(`^list:2: .*the ${kind}`));
+});
+
+it.each(['NA', '0', 'none', 'true'])('%s is a name, a claim or a salt, but no password', (cell) => {
+  expect((['name', 'claim', 'salt'] as const).map((kind) => stored(kind, cell))).toEqual([cell, cell, cell]);
+  expect(() => stored('password', cell)).toThrow('the password is a placeholder');
+});
+
+it.each([' lead', 'trail ', "'quote", 'a,b;c', '"quoted"', 'a"b', '007', 'Zähler'])('%j arrives unchanged', (value) => {
+  for (const kind of KINDS) expect(stored(kind, `"${value.replaceAll('"', '""')}"`)).toBe(value);
+});
+
+it('refuses unquoted spaces except around a claim, and reads the text form of an export', () => {
+  for (const kind of ['name', 'salt'] as const) expect(() => stored(kind, ' a')).toThrow('a space at one end');
+  expect([stored('claim', ' a '), stored('claim', '="007"')]).toEqual(['a', '007']);
+  expect(() => stored('claim', 'ac\u200bme')).toThrow('list:2: the claim contains');
+});
+
+it.each(['salt', 'Password Salt', 'is_superuser', 'hash_algorithm', 'iterations'])(
+  'the column %s says that a digest is no password',
+  (header) => {
+    const list = (password: string) => `user,password,${header}\na,${password},\n`;
+    for (const digest of ['0f'.repeat(32), `${'Zm9v'.repeat(10)}Zm8=`])
+      expect(() => passwordsOf(list(digest))).toThrow(/list:2: .*is a hash.*--hash/);
+    expect(passwordsOf(list('k7-river'))).toEqual(['k7-river']);
+    expect(parseUserList(list('k7-river'), 'list').remark).toContain('--hash');
+  },
+);
+
+it('refuses a password that is stored with its salt, but not one beside the hash of something else', () => {
+  expect(() => passwordsOf('user,password,salt\na,k7-rivera1,a1\n')).toThrow('includes the salt');
+  expect(passwordsOf(`user,password,firmware_hash\na,${'f'.repeat(32)},1\n`)).toEqual(['f'.repeat(32)]);
 });

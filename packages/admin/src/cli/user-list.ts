@@ -2,9 +2,9 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED } from '@robustmq/roles';
-import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
-import { type CsvRow, parseCsv, ROUNDED_NUMBER, SPREADSHEET_ERROR } from './csv.js';
-import { passwordReader } from './password-column.js';
+import { type CsvRow, keyOf, parseCsv } from './csv.js';
+import { HASH_ADVICE, hashHeaderOf, passwordReader } from './password-column.js';
+import { type Cell, type CellKind, cellReader, mistakeInCell } from './stored-cell.js';
 
 export interface UserList {
   /** The line of each name, in the order of the file. */
@@ -14,8 +14,8 @@ export interface UserList {
   /** Says how the file was understood, unless that is obvious. */
   readonly remark: string | undefined;
   hasColumn(header: string): boolean;
-  /** Returns the cells of a column by name, as they are written, except for spaces around them. Errors: USAGE. */
-  column(header: string): ReadonlyMap<string, string>;
+  /** Returns the cells of a column by name. Cells that will be stored as they are need their `kind`. Errors: USAGE. */
+  column(header: string, kind?: CellKind): ReadonlyMap<string, string>;
 }
 
 interface Table {
@@ -31,80 +31,113 @@ const NAME_BYTES_MAX = 512;
 const LISTED_LINES_MAX = 10;
 const TITLE_ROWS_MAX = 10;
 const DELIMITERS = ['\t', ';', ','];
+const EMQX_NAMES = 'user_id';
 const USER_HEADER = /^(user(name)?|login)s?$/;
 const DEVICE_HEADER = /^((device|client)(id|name)?|name|id|serial(number|no)?|imei|mac(address)?)s?$/;
 const PASSWORD_HEADER = /passw|passphrase|secret|^(pass|pwd?)$/;
 const NAME_COLUMN = 'give the column of the names the header username, or name its header with --column';
 
-const keyOf = (header: string): string =>
-  header
-    .normalize()
-    .toLowerCase()
-    .replace(/[\s_.:-]/g, '');
+interface ListColumns {
+  /** The header of the names. */
+  readonly column?: string | undefined;
+  readonly passwordColumn?: string | undefined;
+  /** Whether the list has password hashes, and so comes from a database. */
+  readonly hasHashes?: boolean;
+}
 
-/** The columns are given by their headers. Errors: USAGE, with the first line that cannot be understood. */
-export function parseUserList(text: string, file: string, column?: string, passwordColumn?: string): UserList {
+/** Errors: USAGE, with the first line that cannot be understood. */
+export function parseUserList(text: string, file: string, options: ListColumns = {}): UserList {
+  const { passwordColumn, hasHashes = false, column = hasHashes ? EMQX_NAMES : undefined } = options;
   const refuse: Refuse = (line, why) => {
     throw new RuntimeError('USAGE', `${file}:${line}: ${why}; ${NOTHING_CHANGED}`);
   };
+  if (/^\s*(\[\s*)?\{\s*"/.test(text))
+    refuse(1, 'this is JSON, but the list must be CSV: convert it, for EMQX to the columns user_id,password_hash,salt');
   if (column === undefined && /^"?user_id"?[\t;,] ?"?password_hash\b/.test(text))
     refuse(1, "this is EMQX's import format: to keep the passwords, name their algorithm with --hash");
   const table = findTable(text, column, refuse);
-  const lines = new Map<string, number>();
+  const { header } = table;
+  const readName = nameReader(table, hasHashes);
+  const rows = new Map<string, CsvRow>();
   for (const row of table.rows) {
-    const name = row.cells[table.column] ?? '';
-    const mistake = mistakeInRow(row, table) ?? mistakeInName(name);
+    const misread = mistakeInRow(row, table);
+    if (misread !== undefined) refuse(row.line, misread);
+    const cell = readName(row);
+    if ('mistake' in cell) refuse(row.line, cell.mistake);
+    const name = cell.value;
+    const mistake = mistakeInName(name);
     if (mistake !== undefined) refuse(row.line, mistake);
-    if (name.includes(' ') && table.header === undefined)
+    if (name.includes(' ') && header === undefined)
       refuse(
         row.line,
         `"${name}" contains a space: if it is a name, add the header username; if it is a header, name it with --column`,
       );
-    if (lines.has(name)) refuse(row.line, `"${name}" is also on line ${lines.get(name)}: remove one of them`);
-    lines.set(name, row.line);
+    if (rows.has(name)) refuse(row.line, `"${name}" is also on line ${rows.get(name)?.line}: remove one of them`);
+    rows.set(name, row);
   }
-  if (lines.size === 0) refuse(1, 'the list has no names');
-  const remark = remarkOn(table);
-  const columns = {
-    hasColumn: (wanted: string) => table.header !== undefined && nameColumnsOf(table.header, wanted).length > 0,
-    column: (wanted: string) => cellsOf(table, wanted, refuse),
+  if (rows.size === 0) refuse(1, 'the list has no names');
+  const find = (wanted: string): [header: CsvRow, at: number] => {
+    const [at, other] = header ? nameColumnsOf(header, wanted) : [];
+    if (header === undefined || at === undefined || other !== undefined)
+      refuse(header?.line ?? 1, `the header needs one column "${wanted}"`);
+    return [header, at];
   };
-  if (passwordColumn !== undefined)
-    return { lines, passwords: passwordsOf(table, passwordColumn, refuse), remark, ...columns };
-  const ignored = table.header?.cells.find((cell) => PASSWORD_HEADER.test(keyOf(cell)));
-  const warning = `warning: the column "${ignored}" is ignored, and passwords are generated; to use it, replace --output with --password-column`;
-  return { lines, passwords: new Map(), remark: ignored === undefined ? remark : `${remark}; ${warning}`, ...columns };
+  const passwordsOf = (wanted: string): Map<string, string> => {
+    const [found, at] = find(wanted);
+    if (at === table.column) refuse(found.line, `the header needs one column "${wanted}" beside that of the names`);
+    return readColumn(rows, passwordReader(found, table.rows, at), refuse);
+  };
+  const remarks = [remarkOn(table), passwordColumn === undefined && header && warningOfPasswords(header)];
+  return {
+    lines: new Map(Array.from(rows, ([name, { line }]) => [name, line])),
+    passwords: passwordColumn === undefined ? new Map() : passwordsOf(passwordColumn),
+    remark: remarks.filter(Boolean).join('; ') || undefined,
+    hasColumn: (wanted) => header !== undefined && nameColumnsOf(header, wanted).length > 0,
+    column: (wanted, kind) => {
+      const [found, at] = find(wanted);
+      const read = kind ? cellReader(found, at, kind) : ({ cells }: CsvRow) => ({ value: cells[at] ?? '' });
+      return readColumn(rows, read, refuse);
+    },
+  };
 }
 
-function cellsOf({ header, column, rows }: Table, wanted: string, refuse: Refuse): Map<string, string> {
-  const [at, other] = header ? nameColumnsOf(header, wanted) : [];
-  if (at === undefined || other !== undefined) refuse(header?.line ?? 1, `the header needs one column "${wanted}"`);
-  return new Map(
-    rows.map(({ cells, exact }) => {
-      const { text = '', isQuoted = false } = exact[at] ?? {};
-      return [cells[column] ?? '', isQuoted ? text : text.trim()];
-    }),
-  );
+/** A database has no spreadsheet's conventions, so its names keep their spaces and apostrophes. */
+function nameReader({ header, column }: Table, hasHashes: boolean): (row: CsvRow) => Cell {
+  if (header !== undefined && (hasHashes || header.cells[column] === EMQX_NAMES))
+    return cellReader(header, column, 'name');
+  return ({ cells }) => {
+    const value = cells[column] ?? '';
+    const mistake = mistakeInCell(value, 'name');
+    return mistake === undefined ? { value } : { mistake };
+  };
 }
 
-function passwordsOf({ header, column, rows }: Table, wanted: string, refuse: Refuse): Map<string, string> {
-  const [at, other] = header ? nameColumnsOf(header, wanted) : [];
-  if (header === undefined || at === undefined || other !== undefined || at === column)
-    refuse(header?.line ?? 1, `the header needs one column "${wanted}" beside that of the names`);
-  const read = passwordReader(header, rows, at);
-  const passwords = new Map<string, string>();
+/** Returns the values by name. */
+function readColumn(
+  rows: ReadonlyMap<string, CsvRow>,
+  read: (row: CsvRow) => Cell,
+  refuse: Refuse,
+): Map<string, string> {
+  const values = new Map<string, string>();
   const refused: { line: number; mistake: string }[] = [];
-  for (const row of rows) {
+  for (const [name, row] of rows) {
     const cell = read(row);
-    if ('password' in cell) passwords.set(row.cells[column] ?? '', cell.password);
+    if ('value' in cell) values.set(name, cell.value);
     else refused.push({ line: row.line, mistake: cell.mistake });
   }
   const [first, ...others] = refused;
-  if (first === undefined) return passwords;
+  if (first === undefined) return values;
   const lines = others.slice(0, LISTED_LINES_MAX).map(({ line }) => line);
   if (others.length === 0) refuse(first.line, first.mistake);
   const more = others.length > lines.length ? ` and ${others.length - lines.length} more` : '';
   return refuse(first.line, `${first.mistake} (also refused: line ${lines.join(', ')}${more})`);
+}
+
+function warningOfPasswords(header: CsvRow): string | undefined {
+  const at = header.cells.findIndex((cell) => PASSWORD_HEADER.test(keyOf(cell)));
+  if (at < 0) return undefined;
+  const advice = hashHeaderOf(header, at) ? HASH_ADVICE : 'to use it, replace --output with --password-column';
+  return `warning: the column "${header.cells[at]}" is ignored, and passwords are generated; ${advice}`;
 }
 
 function findTable(text: string, wanted: string | undefined, refuse: Refuse): Table {
@@ -150,14 +183,9 @@ function mistakeInRow({ cells, isMalformed }: CsvRow, { header, column }: Table)
 function mistakeInName(name: string): string | undefined {
   if (name === '') return 'the name is empty';
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `the name is longer than ${NAME_BYTES_MAX} bytes`;
-  if (ROUNDED_NUMBER.test(name))
-    return `a spreadsheet has rounded the name to ${name}: format its column as text, and enter the names again`;
-  if (SPREADSHEET_ERROR.test(name) || /^(#[A-Z/0]+[!?]|#N\/A|total:?( \d.*)?|\(\d+ rows?\))$/i.test(name))
-    return `"${name}" is a result of a spreadsheet, not a name`;
+  if (/^(total:?( \d.*)?|\(\d+ rows?\))$/i.test(name)) return `"${name}" is a result of a spreadsheet, not a name`;
   if (name.startsWith('#')) return `"${name}" starts with #: a comment needs a space after it`;
-  if (!/[\p{L}\p{N}]/u.test(name)) return 'the name has no letter or digit';
-  const odd = oddCharacterIn(name);
-  return odd && `the name contains ${odd}`;
+  return /[\p{L}\p{N}]/u.test(name) ? undefined : 'the name has no letter or digit';
 }
 
 function remarkOn({ header, column, rows: [first, second] }: Table): string | undefined {
