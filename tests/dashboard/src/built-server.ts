@@ -39,6 +39,20 @@ export async function logIn(browser: Browser, args: readonly string[]): Promise<
 
 export const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 
+export const shows = (page: Page, text: string) => page.getByText(text).first().waitFor();
+
+/** Delays each further response to the page. */
+export async function addLatency(page: Page, latency: number): Promise<void> {
+  const session = await page.context().newCDPSession(page);
+  await session.send('Network.enable');
+  await session.send('Network.emulateNetworkConditions', {
+    offline: false,
+    latency,
+    downloadThroughput: -1,
+    uploadThroughput: -1,
+  });
+}
+
 /** Clicks twice at one position, as a double click does, and lets the page react in between. */
 export async function slowDoubleClick(page: Page, name: string, between: () => Promise<unknown>): Promise<void> {
   await button(page, name).click();

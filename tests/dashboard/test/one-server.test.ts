@@ -100,7 +100,7 @@ inBrowser('the Rules page', () => {
     await rowOf(page, C).waitFor(); // the next poll
     await button(page, 'Remove the rule').click();
     await page.getByText('It was changed after you read it').waitFor();
-    await rowOf(page, A).getByRole('button', { name: 'Remove…' }).click();
+    await button(page, 'Preview').click();
     await button(page, 'Remove the rule').click();
     await rowOf(page, A).waitFor({ state: 'detached' });
     await page.getByText('The rule was removed.').waitFor();
@@ -111,10 +111,10 @@ inBrowser('the Rules page', () => {
     const page = await opened();
     const changes = changesOf(page);
     await rowOf(page, B).getByRole('button', { name: 'Edit…' }).click();
-    const editor = page.locator('.editor');
+    const editor = page.getByRole('dialog');
     await editor.getByLabel('Rule').fill('deny all a/secret');
     await editor.getByLabel('Number (2 to 3)').fill('2');
-    await button(page, 'Save…').click();
+    await button(page, 'Preview').click();
     await button(page, 'Save the rule').waitFor();
     expect(await barriers(page)).toEqual([]);
     await button(page, 'Save the rule').click();
@@ -143,7 +143,7 @@ inBrowser('the Rules page', () => {
     await button(page, 'Add the rule').waitFor();
     await page.keyboard.press('Enter');
     expect((await page.locator('body').textContent())?.match(/submitted;/g)).toHaveLength(1);
-    await page.keyboard.press('Shift+Tab');
+    await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await page.getByText('The rule was added.').waitFor();
     expect(await stored('20-pumps')).toEqual([A, B, C]);
@@ -293,7 +293,7 @@ inBrowser('a list with pages', () => {
       await page.mouse.up({ clickCount });
       await page.getByRole('cell', { name: `paged/${20 * clickCount}`, exact: true }).waitFor();
     }
-    expect(await button(page, 'Next page').count()).toBe(0);
+    expect(await button(page, 'Next page').isDisabled()).toBe(true);
   });
 });
 

@@ -214,9 +214,9 @@ inBrowser('the dashboard', () => {
     const row = page.locator('.row', { has: page.getByRole('link', { name: 'garden/north/valve' }) });
     await row.getByText('silent for 5 h 12 min; usual interval 30 s, longest gap 2 min').waitFor();
     await row.getByRole('button', { name: 'Forget…' }).click();
-    await row.getByText('The alarms and learned limits of 1 topic would be deleted.').waitFor();
+    await page.getByText('The alarms and learned limits of 1 topic would be deleted.').waitFor();
     const sent = page.waitForRequest((request) => request.method() === 'DELETE');
-    await row.getByRole('button', { name: 'Forget', exact: true }).click();
+    await page.getByRole('button', { name: 'Forget', exact: true }).click();
     expect((await sent).url()).toMatch(/watched-topics\?topicFilter=garden%2Fnorth%2Fvalve$/);
     expect(faults).toEqual([]);
     await page.context().close();
@@ -365,13 +365,14 @@ inBrowser('the everyday jobs', () => {
       await page.goto(`${server.url}/#/${view}`);
       await page.getByRole('button', { name }).click();
       await page.getByText(loss).waitFor();
+      await page.keyboard.press('Escape');
     }
     await page.goto(`${server.url}/#/access?of=bans`);
     await page.getByLabel('Value').fill('app-9');
-    await page.getByRole('button', { name: 'Ban', exact: true }).click();
+    await page.getByRole('button', { name: 'Ban…' }).click();
     await page.getByText('41 queued').waitFor();
     expect([changes, faults]).toEqual([[], []]);
-    await Promise.all([page.waitForResponse(/bans$/), page.getByRole('button', { name: 'Ban anyway' }).click()]);
+    await Promise.all([page.waitForResponse(/bans$/), page.getByRole('button', { name: 'Add the ban' }).click()]);
     expect(changes).toHaveLength(1);
     await page.context().close();
   });
@@ -383,7 +384,7 @@ inBrowser('the everyday jobs', () => {
     await page.goto(`${server.url}/#/clients?id=logger`);
     await page.getByRole('button', { name: 'Delete session…' }).click();
     await page.getByText('Node 2 is down.').waitFor();
-    await page.getByRole('button', { name: 'Delete session', disabled: true }).waitFor();
+    expect(await page.getByRole('dialog').getByRole('button').allTextContents()).toEqual(['Preview', 'Cancel']);
     await page.context().close();
   });
 
@@ -723,6 +724,7 @@ inBrowser('the pages', () => {
     await page.route(/api\/v2\/users/, (route, request) => {
       if (request.method() === 'GET') return route.continue();
       if (request.method() === 'POST') return route.fulfill({ status: 409, json: { detail: 'ann already exists.' } });
+      if (request.url().includes('dryRun')) return route.fulfill({ json: { message: 'Saved.', wouldDelete: {} } });
       sent.push([request.method(), new URL(request.url()).pathname, request.postDataJSON()]);
       return route.fulfill({ json: { message: 'It is set.' } });
     });
@@ -733,8 +735,9 @@ inBrowser('the pages', () => {
     await page.getByText('ann already exists').waitFor();
     const row = page.getByRole('row', { name: /^ann/ });
     await row.getByRole('button', { name: 'Set a password…' }).click();
-    await row.getByLabel('Password').fill('second');
+    await page.getByRole('dialog').getByLabel('Password').fill('second');
     await page.keyboard.press('Enter');
+    await page.getByRole('button', { name: 'Set the password' }).click();
     await page.getByText('It is set.').waitFor();
     expect(sent).toEqual([['PUT', '/api/v2/users/ann', { password: 'second' }]]);
     await page.context().close();

@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser } from 'playwright-core';
 import { cleanUp, connect, DASHBOARD } from '../../e2e/src/clients.js';
 import { eventually } from '../../e2e/src/eventually.js';
 import { ServerProcess } from '../../e2e/src/server-process.js';
 import { barriers, browserPath, launch } from '../src/browser.js';
-import { button, logIn, type Operator, slowDoubleClick } from '../src/built-server.js';
+import { button, logIn, type Operator, shows, slowDoubleClick } from '../src/built-server.js';
 
 const path = browserPath();
 const inBrowser = path ? describe : describe.skip;
@@ -36,13 +36,12 @@ afterAll(async () => {
 });
 
 const userOf = (name: string) => operator.api('GET', `/users/${name}`);
-const shows = (page: Page, text: string) => page.getByText(text).first().waitFor();
 
 async function openAction(name: string, action: string) {
   const page = await operator.view('access');
   const row = page.getByRole('row', { name: new RegExp(`^${name}`) });
   await row.getByRole('button', { name: action }).click();
-  return { page, row };
+  return { page, dialog: page.getByRole('dialog') };
 }
 
 inBrowser('the Users page', () => {
@@ -55,12 +54,12 @@ inBrowser('the Users page', () => {
       await page.getByLabel('Claims').fill('tenant = a\n');
     };
     await fill();
-    await slowDoubleClick(page, 'Save', () => shows(page, 'clients that send an unknown user name are refused'));
+    await slowDoubleClick(page, 'Add…', () => shows(page, 'clients that send an unknown user name are refused'));
     expect(await userOf('pump')).toMatchObject({ status: 404 });
-    await button(page, 'Save anyway').click();
+    await button(page, 'Add the user').click();
     await page.getByRole('row', { name: /^pump.*tenant=a/ }).waitFor();
     await fill();
-    await button(page, 'Save').click();
+    await button(page, 'Add…').click();
     await shows(page, 'User pump exists. Choose another name');
   });
 
@@ -71,20 +70,22 @@ inBrowser('the Users page', () => {
     await away.endAsync();
     const online = await connect(url, login);
     await online.publishAsync('a/x', '1', { qos: 1 });
-    const { page, row } = await openAction('pump', 'Change the claims…');
-    await row.getByLabel('Claims').fill('tenant=b');
-    await slowDoubleClick(page, 'Change the claims', () => shows(page, '1 queued message'));
+    const { page, dialog } = await openAction('pump', 'Change the claims…');
+    await dialog.getByLabel('Claims').fill('tenant=b');
+    await slowDoubleClick(page, 'Preview', () => shows(page, '1 queued message'));
     expect(await barriers(page)).toEqual([]);
     expect(await userOf('pump')).toMatchObject({ claims: { tenant: 'a' } });
-    await button(page, 'Change them anyway').click();
+    await button(page, 'Change the claims').click();
     await shows(page, 'pump has the claims tenant=b');
     await eventually(() => expect(online.connected).toBe(false));
   });
 
   test('does not recreate a user that was deleted meanwhile', async () => {
     await operator.api('PUT', '/users/gone', { claims: { tenant: 'a' } });
-    const { page, row } = await openAction('gone', 'Set a password…');
-    await row.getByLabel('Password').fill('again');
+    const { page, dialog } = await openAction('gone', 'Set a password…');
+    await dialog.getByLabel('Password').fill('again');
+    await button(page, 'Preview').click();
+    await button(page, 'Set the password').waitFor();
     await page.route(/api\/v2\/users\?/, () => {}); // the list stays as it is
     await operator.api('DELETE', '/users/gone');
     await button(page, 'Set the password').click();
@@ -99,6 +100,7 @@ inBrowser('the Users page', () => {
   ])('"%s" does not overwrite a newer change', async (action, verb) => {
     await operator.api('PUT', '/users/ann', { claims: { tenant: 'a' } });
     const { page } = await openAction('ann', action);
+    if (action !== 'Remove…') await button(page, 'Preview').click();
     await button(page, verb).click({ trial: true });
     await operator.api('PUT', '/users/ann', { role: 'view', claims: { tenant: 'b' } });
     await button(page, verb).click();
@@ -116,10 +118,10 @@ inBrowser('the Users page', () => {
 inBrowser('a confirmation on a phone', () => {
   test('has its field below its question', async () => {
     await operator.api('POST', '/users', { username: 'narrow', password: 'a long password 123' });
-    const { page, row } = await openAction('narrow', 'Set a password…');
+    const { page, dialog } = await openAction('narrow', 'Set a password…');
     await page.setViewportSize({ width: 390, height: 800 });
-    const question = await row.getByText('Set a new password').boundingBox();
-    const field = await row.getByLabel('Password').boundingBox();
+    const question = await dialog.getByText('Set a new password').boundingBox();
+    const field = await dialog.getByLabel('Password').boundingBox();
     expect(field?.x).toBe(question?.x);
   });
 });

@@ -1,8 +1,6 @@
 import type { JSX } from 'preact';
 import type { Condition } from '../data/api-client.js';
 import type { Method, RuleSet, RuleSetPreview } from '../data/api-types.js';
-import { deletesData } from './confirm-button.js';
-import { Warnings } from './error-text.js';
 
 /** The number of changes that are listed. The rest are only counted. */
 const SHOWN_MAX = 8;
@@ -16,15 +14,7 @@ export const ruleSetRequest = ({ name, rules, revision }: RuleSetChange): [Metho
     ? ['PUT', '/authorization/rules/{name}', { name, rules }, { revision }]
     : ['DELETE', '/authorization/rules/{name}', { name }, { revision }];
 
-/** What a rule change would delete, and which clients it would allow or deny. */
-export const RulePreview = ({ preview }: { readonly preview: RuleSetPreview }): JSX.Element => (
-  <div role="status">
-    <Warnings warnings={preview.warnings} />
-    <p class={deletesData(preview) ? 'lost-t' : ''}>{preview.message}</p>
-    <PermissionChanges {...preview} />
-  </div>
-);
-
+/** The clients that a rule change would allow or deny. */
 export function PermissionChanges({
   permissionChanges: items,
   omittedChangeCount,

@@ -6,10 +6,18 @@ import { outage } from '../data/live-stream.js';
 
 const notice = signal<{ readonly text: string; readonly isError: boolean } | undefined>();
 
-export function clearNotice(): void {
+function clearNotice(): void {
   notice.value = undefined;
 }
 addEventListener('hashchange', clearNotice);
+
+export const actionCount = signal(0);
+
+/** Removes the results of earlier actions, which this one may make untrue. */
+export function beginAction(): void {
+  clearNotice();
+  actionCount.value++;
+}
 
 /** Shows the message or the error of an action. An empty message shows nothing. */
 export async function showResult(action: Promise<string>): Promise<void> {

@@ -1,99 +1,111 @@
+// A confirmation is a dialog outside the page, because a refresh can remove the row that has its button.
+import { signal } from '@preact/signals';
 import type { JSX, TargetedSubmitEvent } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Preview } from '../data/api-types.js';
-import { clearNotice, showResult } from './action-notice.js';
-import { ErrorText, Warnings } from './error-text.js';
+import { beginAction, showResult } from './action-notice.js';
+import { ChangeStep, deletesData } from './change-step.js';
+import { type Change, useChange } from './use-change.js';
 
-interface ConfirmProps {
+interface ConfirmProps<Shown extends Preview = Preview> extends Change<Shown> {
   /** The label of the button that opens the confirmation. It ends in "…". */
   readonly label: string;
-  /** A description of the consequences. */
+  /** A description of the change. */
   readonly question?: string;
-  /** Asks the server for the consequences. The change cannot be confirmed until they are shown. */
-  readonly preview?: () => Promise<Preview>;
   /** The label of the confirm button, such as "Disconnect client". */
   readonly verb: string;
-  /** Resolves to a result message, or throws an error for display. */
-  readonly act: (form: FormData, preview: Preview | undefined) => Promise<string>;
-  /** Content below the description. Its form fields are passed to `act`. */
-  readonly more?: JSX.Element;
-  /** Renders the fields that the operation adds to its preview. */
-  details?(preview: Preview): JSX.Element | null;
+  /** The form fields that the preview depends on. Without them, it is requested at once. */
+  readonly fields?: JSX.Element;
   readonly isDestructive?: boolean;
   /** Renders a borderless button, for table rows. */
   readonly isPlain?: boolean;
 }
 
-export const deletesData = ({ wouldDelete, incomplete }: Preview): boolean =>
-  incomplete === true || Object.keys(wouldDelete).length > 0;
+/** The open confirmation, with the latest properties of its button. */
+const opened = signal<{ readonly owner: object; readonly props: ConfirmProps } | undefined>();
 
-/** A button with an inline confirmation. */
-export function Confirm(props: ConfirmProps): JSX.Element {
-  const [isOpen, setOpen] = useState(false);
-  const confirm = (action: Promise<string>): Promise<void> => showResult(action).then(() => setOpen(false));
+function close(): void {
+  opened.value = undefined;
+}
+addEventListener('hashchange', close);
+
+/** A button that opens a confirmation. */
+export function Confirm<Shown extends Preview = Preview>(props: ConfirmProps<Shown>): JSX.Element {
+  const owner = useRef<HTMLButtonElement>(null);
+  useEffect(() => {
+    if (opened.peek()?.owner === owner) opened.value = { owner, props };
+  });
   const open = (): void => {
-    clearNotice();
-    setOpen(true);
+    beginAction();
+    owner.current?.focus(); // the dialog returns the focus to it, and Safari does not focus a button on a click
+    opened.value = { owner, props };
   };
-  if (isOpen) return <Confirmation of={props} onConfirm={confirm} onCancel={() => setOpen(false)} />;
   return (
-    <button type="button" class={props.isPlain ? 'plain' : ''} onClick={open}>
+    <button type="button" class={props.isPlain ? 'plain' : ''} aria-haspopup="dialog" ref={owner} onClick={open}>
       {props.label}
     </button>
   );
 }
 
-interface ConfirmationProps {
-  readonly of: ConfirmProps;
-  readonly onConfirm: (action: Promise<string>) => Promise<void>;
-  readonly onCancel: () => void;
+export function ConfirmationDialog(): JSX.Element | null {
+  useEffect(() => close, []);
+  return opened.value ? <Confirmation latest={opened.value.props} /> : null;
 }
 
 /** The first field receives the focus. If there is no field, "Cancel" receives it. */
-function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Element {
-  // The page keeps polling. The user confirms what it showed when the confirmation opened, such as a revision.
-  const [{ question, verb, act }] = useState(of);
-  const { more, isDestructive } = of;
-  const [isBusy, setBusy] = useState(false);
-  const [preview, setPreview] = useState<Preview>();
-  const [error, setError] = useState<Error>();
+function Confirmation({ latest }: { readonly latest: ConfirmProps }): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null);
   const cancel = useRef<HTMLButtonElement>(null);
-  useEffect(() => {
-    (cancel.current?.form?.querySelector<HTMLElement>('input, select') ?? cancel.current)?.focus();
-    of.preview?.().then(setPreview, setError);
+  const leave = (): void => {
+    dialog.current?.close();
+    close();
+  };
+  const { step, advance, discardPreview } = useChange((message) => {
+    leave();
+    void showResult(Promise.resolve(message));
+  });
+  // The user changes what the page showed when the dialog opened. After a refusal, the dialog follows the page until
+  // the next attempt, which then has the current revision.
+  const [held, setHeld] = useState<ConfirmProps | undefined>(latest);
+  useLayoutEffect(() => {
+    if (step?.is === 'refused') setHeld(undefined);
+  }, [step]);
+  const of = held ?? latest;
+  useLayoutEffect(() => {
+    dialog.current?.showModal();
+    const form = cancel.current?.form;
+    (form?.querySelector<HTMLElement>('input, select, textarea') ?? cancel.current)?.focus();
+    if (form && of.preview && !of.fields) void advance(form, of);
   }, []);
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
-    setBusy(true);
-    void onConfirm(act(new FormData(event.currentTarget), preview));
+    setHeld(of);
+    void advance(event.currentTarget, of);
   };
-  const leave = (event: KeyboardEvent): void => {
-    if (event.key !== 'Escape') return;
-    event.stopPropagation();
-    onCancel();
-  };
-  const isDangerous = isDestructive || (preview !== undefined && deletesData(preview));
-  const isPending = of.preview !== undefined && preview === undefined;
+  const isPreviewing = step?.is === 'previewing';
+  const confirms = !of.preview || step?.is === 'previewed' || (!of.fields && isPreviewing);
+  const isDangerous = confirms && (of.isDestructive || (step?.is === 'previewed' && deletesData(step.preview)));
+  const title = of.label.replace(/…$/, '');
   return (
-    <form class="sure" aria-label="Confirm" onKeyDown={leave} onSubmit={submit}>
-      <div aria-live="polite">
-        {isPending && !error && <p class="dim">Checking the consequences …</p>}
-        <ErrorText error={error} />
-        <p>
-          {preview?.message} {question}
-        </p>
-        <Warnings warnings={preview?.warnings} />
-        {preview && of.details?.(preview)}
-      </div>
-      {more}
-      <div class="row">
-        <button type="submit" class={isDangerous ? 'danger' : 'main'} disabled={isBusy || isPending}>
-          {verb}
-        </button>
-        <button type="button" ref={cancel} onClick={onCancel}>
-          Cancel
-        </button>
-      </div>
-    </form>
+    <dialog class="confirmation" ref={dialog} aria-label={title} onClose={close}>
+      <form class="sure" aria-label="Confirm" onSubmit={submit}>
+        <h2>{title}</h2>
+        {of.question && <p>{of.question}</p>}
+        {of.fields && (
+          <div class="fields" onInput={discardPreview}>
+            {of.fields}
+          </div>
+        )}
+        <ChangeStep step={step} takesFocus={of.fields !== undefined || document.activeElement !== cancel.current} />
+        <div class="row">
+          <button type="submit" class={isDangerous ? 'danger' : 'main'} aria-disabled={isPreviewing}>
+            {confirms ? of.verb : 'Preview'}
+          </button>
+          <button type="button" ref={cancel} onClick={leave}>
+            Cancel
+          </button>
+        </div>
+      </form>
+    </dialog>
   );
 }

@@ -1,9 +1,8 @@
 // The search field above a list of useListPage(), and the buttons below it.
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { searchText, updateQuery } from '../data/router.js';
-import type { Paging } from '../data/use-list-page.js';
-import { PageButtons } from './page-buttons.js';
+import type { Pages, Paging } from '../data/use-list-page.js';
 
 /** The server finishes every search that it has started, so a search waits for a pause in the typing. */
 const WAIT_MS = 250;
@@ -33,12 +32,37 @@ export function ListSearch({ label }: { label: string }): JSX.Element {
   );
 }
 
-export function ListPages({ list: { cursors, nextCursor, setCursors } }: { list: Paging }): JSX.Element | null {
-  if (cursors.length === 0 && nextCursor === undefined) return null;
+/** Both buttons always exist and can have the focus, so that neither replaces the other under the pointer. */
+export function ListPages({ list: { cursors, setCursors, data, isLoading } }: { list: Pages }): JSX.Element | null {
+  const row = useRef<HTMLDivElement>(null);
+  const isTurning = useRef(false);
+  useEffect(() => {
+    if (isLoading || !isTurning.current) return;
+    isTurning.current = false;
+    row.current?.parentElement?.querySelector('tbody tr')?.scrollIntoView({ block: 'center' });
+  }, [isLoading, cursors.length]);
+  if (cursors.length === 0 && data?.nextCursor === undefined && !isTurning.current) return null;
+  // While a page loads, the cursor is that of another page.
+  const next = isLoading ? undefined : data?.nextCursor;
+  const turnTo = (label: string, target: readonly string[] | undefined): JSX.Element => {
+    const turn = (): void => {
+      if (target === undefined) return;
+      isTurning.current = true;
+      setCursors(target);
+    };
+    return (
+      <button type="button" data-repeatable aria-disabled={target === undefined} onClick={turn}>
+        {label}
+      </button>
+    );
+  };
   return (
-    <div class="row after list-pages">
-      <PageButtons cursors={cursors} nextCursor={nextCursor} onChange={setCursors} />
-      <span class="dim">Page {cursors.length + 1}</span>
+    <div class="row after list-pages" ref={row}>
+      {turnTo('Previous page', cursors.length > 0 ? cursors.slice(0, -1) : undefined)}
+      {turnTo('Next page', next === undefined ? undefined : [...cursors, next])}
+      <span class="dim" aria-live="polite">
+        {isLoading ? `Loading page ${cursors.length + 1} …` : `Page ${cursors.length + 1}`}
+      </span>
     </div>
   );
 }

@@ -13,11 +13,12 @@ const reveal = (element: HTMLElement | null): void => void element?.scrollIntoVi
 export function RewindForm({ id }: { id: string }): JSX.Element {
   const [shown, setShown] = useState<Rewind & { readonly stream: string | undefined; readonly dryRun?: true }>();
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
-  const preview = async (form: FormData): Promise<undefined> => {
+  const preview = async (form: FormData): Promise<string> => {
     setShown(undefined);
     const from = fieldValue(form, 'from') ?? '';
     const stream = fieldValue(form, 'stream');
     setShown({ ...(await dryRun<Rewind>('POST', PATH, { clientId: id, timeZone, from, stream })), stream });
+    return '';
   };
   const rewind = async (from: string, stream: string | undefined): Promise<string> => {
     const result = await post<Rewind>(PATH, { clientId: id, timeZone, from, stream });
@@ -26,7 +27,7 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
   };
   return (
     <div class="after" onInput={() => setShown(undefined)}>
-      <ChangeForm verb="Preview" act={preview} onlyPreviews>
+      <ChangeForm verb="Preview" act={preview} keepsValues>
         <Input
           label={`From (${timeZone})`}
           name="from"

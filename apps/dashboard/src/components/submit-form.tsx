@@ -1,46 +1,47 @@
-import type { ComponentChildren, ComponentProps, JSX } from 'preact';
-import { useRef } from 'preact/hooks';
-import { useResult } from './use-action-result.js';
-import { useSubmit } from './use-submit.js';
+import type { ComponentChildren, ComponentProps, JSX, TargetedSubmitEvent } from 'preact';
+import type { Preview } from '../data/api-types.js';
+import { ChangeStep, deletesData } from './change-step.js';
+import { type Change, useChange } from './use-change.js';
 
-interface ChangeFormProps {
-  /** The button label. */
+interface ChangeFormProps<Shown extends Preview> extends Change<Shown> {
+  /** The label of the button that makes the change. */
   readonly verb: string;
-  /**
-   * Resolves to a result message, or throws an error for display. If it resolves to undefined, nothing has changed yet,
-   * and the fields keep their values.
-   */
-  readonly act: (form: FormData) => Promise<string | undefined>;
-  /** Whether a submit never changes anything, because the preview has its own confirmation. */
-  readonly onlyPreviews?: boolean;
+  /** The label of the button that requests the preview. It ends in "…". */
+  readonly label?: string;
+  /** Whether the fields keep their values after a success. They always do after a refusal. */
+  readonly keepsValues?: boolean;
   readonly children: ComponentChildren;
 }
 
-/** An inline form that submits a change, and resets its fields on success. */
-export function ChangeForm({ verb, act, onlyPreviews, children }: ChangeFormProps): JSX.Element {
-  const [result, setResult] = useResult<{ readonly text: string; readonly isError: boolean }>();
-  const status = useRef<HTMLParagraphElement>(null);
-  const submit = useSubmit(async (form) => {
-    setResult(undefined);
-    try {
-      const text = await act(new FormData(form));
-      setResult(text === undefined ? undefined : { text, isError: false });
-      if (text !== undefined) form.reset();
-      // The next submit confirms the preview, so the focus leaves the fields: a second Enter must not skip it.
-      else if (!onlyPreviews) status.current?.focus();
-    } catch (error) {
-      setResult({ text: (error as Error).message /* act() rejects with errors */, isError: true });
-    }
-  });
+/** An inline form that submits a change. */
+export function ChangeForm<Shown extends Preview = Preview>(props: ChangeFormProps<Shown>): JSX.Element {
+  const { verb, label = verb, keepsValues, children } = props;
+  const { step, advance, discardPreview } = useChange<Shown>((_, form) => keepsValues || form.reset());
+  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault();
+    void advance(event.currentTarget, props);
+  };
+  const isPreviewed = step?.is === 'previewed';
   return (
-    <form class="change" onSubmit={submit}>
-      <div class="row">
+    <form class="change" onSubmit={submit} onKeyDown={({ key }) => key === 'Escape' && discardPreview()}>
+      <div class="row" onInput={discardPreview}>
         {children}
-        <button type="submit">{verb}</button>
+        {/* Enter in a field presses the first submit button, unless it is disabled. So it cannot confirm. */}
+        <button type="submit" disabled={isPreviewed}>
+          {label}
+        </button>
       </div>
-      <p class={result?.isError ? 'lost-t' : ''} role="status" tabIndex={-1} ref={status}>
-        {result?.text}
-      </p>
+      <ChangeStep step={step} takesFocus />
+      {isPreviewed && (
+        <div class="row">
+          <button type="submit" class={deletesData(step.preview) ? 'danger' : 'main'}>
+            {verb}
+          </button>
+          <button type="button" onClick={discardPreview}>
+            Cancel
+          </button>
+        </div>
+      )}
     </form>
   );
 }

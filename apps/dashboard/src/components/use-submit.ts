@@ -1,6 +1,6 @@
 import type { TargetedSubmitEvent } from 'preact';
 import { useRef } from 'preact/hooks';
-import { clearNotice } from './action-notice.js';
+import { beginAction } from './action-notice.js';
 
 /** Returns a submit handler that ignores a further submit until `send` has finished. */
 export function useSubmit(send: (form: HTMLFormElement) => Promise<void>) {
@@ -9,7 +9,7 @@ export function useSubmit(send: (form: HTMLFormElement) => Promise<void>) {
     event.preventDefault();
     if (isBusy.current) return;
     isBusy.current = true;
-    clearNotice();
+    beginAction();
     try {
       await send(event.currentTarget);
     } finally {

@@ -8,17 +8,21 @@ const PAGE_SIZE = 50;
 /** A search of users, rules or bans may scan all of them, so it is repeated less often. */
 const REFRESH_MS = { page: 10_000, search: 60_000 } as const;
 
-export interface Paging {
-  readonly search: string | undefined;
+export interface Pages {
   /** The cursors of the pages after the first, up to the current one. */
   readonly cursors: readonly string[];
-  readonly nextCursor: string | undefined;
   readonly setCursors: (cursors: readonly string[]) => void;
+  readonly data?: ListPage | undefined;
+  readonly isLoading: boolean;
+}
+
+export interface Paging extends Pages {
+  readonly search: string | undefined;
   /** Whether the page starts with the first item of the whole list. */
   readonly isFromStart: boolean;
 }
 
-export type PolledPage<List> = Polled<List> & Paging;
+export type PolledPage<List> = Polled<List> & Omit<Paging, 'data'>;
 
 export function useListPage<List extends ListPage>(
   path: string,
@@ -38,7 +42,6 @@ export function useListPage<List extends ListPage>(
     ...polled,
     search,
     cursors,
-    nextCursor: polled.data?.nextCursor,
     setCursors: (next) => setPosition({ search, cursors: next }),
     isFromStart: search === undefined && cursors.length === 0,
   };

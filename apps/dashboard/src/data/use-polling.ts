@@ -12,6 +12,8 @@ export interface Polled<Body> {
   readonly error?: RequestError;
   /** When `data` was fetched, if the next request has failed or is overdue. */
   readonly staleSinceMs?: number | undefined;
+  /** Whether the input has no response yet. Until then, `data` is that of the previous input. */
+  readonly isLoading: boolean;
   /** Refetches immediately, for use after a change. */
   readonly refetch: () => void;
 }
@@ -41,7 +43,8 @@ export function usePolling<Body>(
       fetch(path, input, signal).then(
         (data) => signal.aborted || setState({ request, data, atMs: Date.now() }),
         (error: RequestError) =>
-          signal.aborted || setState((before) => (before.request === request ? { ...before, error } : { error })),
+          signal.aborted ||
+          setState((before) => (before.request === request ? { ...before, error } : { request, error })),
       );
     // One request at a time: in an outage, slow requests would use up the browser's connections.
     let pending: { readonly abort: AbortController; readonly sinceMs: number } | undefined;
@@ -64,6 +67,7 @@ export function usePolling<Body>(
   useUnreachableNodesOf(state.data);
   return {
     ...state,
+    isLoading: state.request !== request,
     staleSinceMs: state.error || state.isOverdue ? state.atMs : undefined,
     refetch: () => setRefetchCount((count) => count + 1),
   };

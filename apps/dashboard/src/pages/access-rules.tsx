@@ -1,16 +1,11 @@
-import type { ComponentChildren, JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
-import {
-  PermissionChanges,
-  RulePreview,
-  type RuleSetChange,
-  ruleSetRequest,
-} from '../components/acl-change-preview.js';
-import { showResult } from '../components/action-notice.js';
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { PermissionChanges, type RuleSetChange, ruleSetRequest } from '../components/acl-change-preview.js';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
 import { describeEmptyPage, ListPages, ListSearch } from '../components/list-controls.js';
 import { ChangeForm, fieldValue, Input } from '../components/submit-form.js';
+import type { Change } from '../components/use-change.js';
 import { change, dryRun, get, type RequestError } from '../data/api-client.js';
 import type { RuleSet, RuleSetList, RuleSetPreview } from '../data/api-types.js';
 import { type Paging, useListPage } from '../data/use-list-page.js';
@@ -23,90 +18,71 @@ function describeDefault({ decisionIfNoRuleMatches, deniesOnceAnyRuleExists }: R
   return 'Without rules, every request is allowed. The first rule changes this: from then on, a request that no rule allows is denied.';
 }
 
-interface Changes {
-  readonly preview: (set: RuleSetChange) => Promise<RuleSetPreview>;
-  /** Resolves to `done`, followed by the response. */
-  readonly save: (set: RuleSetChange, done: string) => Promise<string>;
-}
+type PreviewedSet = RuleSetPreview & { readonly set: RuleSetChange };
+
+/** Returns the change that stores exactly the set that was previewed. `done` precedes the server's response. */
+type Changes = (
+  setOf: (form: FormData) => RuleSetChange | Promise<RuleSetChange>,
+  done: string,
+) => Change<PreviewedSet>;
 
 /** The access rules in evaluation order, by pages of whole sets. Each comes from a set or from the configuration. */
 export function Rules(): JSX.Element {
   const paging = useListPage<RuleSetList>('/authorization/rules');
   const { data, error, refetch } = paging;
   // A request is refused if the set has changed elsewhere. The table must then show that change.
-  const changes: Changes = {
-    preview: (set) => dryRun<RuleSetPreview>(...ruleSetRequest(set)).finally(refetch),
-    save: async (set, done) => `${done} ${await change(...ruleSetRequest(set)).finally(refetch)}`,
-  };
+  const changes: Changes = (setOf, done) => ({
+    preview: async (form) => {
+      const set = await setOf(form);
+      return { ...(await dryRun<RuleSetPreview>(...ruleSetRequest(set)).finally(refetch)), set };
+    },
+    details: PermissionChanges,
+    act: async (_, { set }: PreviewedSet) => `${done} ${await change(...ruleSetRequest(set)).finally(refetch)}`,
+  });
+  // The form keeps its text while a page fails to load.
+  const [hasLoaded, setLoaded] = useState(false);
+  if (data && !hasLoaded) setLoaded(true);
   return (
     <>
       <p>The first matching rule applies. {data && describeDefault(data)}</p>
       <ListSearch label="Find a rule or rule set" />
       <ErrorText error={error} />
-      {data && (
-        <>
-          <RuleTable list={data} paging={paging} changes={changes} />
-          <ListPages list={paging} />
-          <section>
-            <h2>Add a rule</h2>
-            <AddRule
-              sets={data.items}
-              isWhole={paging.isFromStart && data.nextCursor === undefined}
-              changes={changes}
-            />
-            <p class="dim">
-              A rule starts with <code>allow</code> or <code>deny</code>, then <code>publish</code>,{' '}
-              <code>subscribe</code> or <code>all</code>. <code>user=</code> and <code>client=</code> restrict it to a
-              user or client; otherwise it applies to all clients. Rule sets are evaluated in name order.
-            </p>
-          </section>
-        </>
+      {data && <RuleTable list={data} paging={paging} changes={changes} />}
+      <ListPages list={paging} />
+      {hasLoaded && (
+        <section>
+          <h2>Add a rule</h2>
+          <AddRule
+            sets={data?.items ?? []}
+            isWhole={paging.isFromStart && !paging.isLoading && data !== undefined && data.nextCursor === undefined}
+            changes={changes}
+          />
+          <p class="dim">
+            A rule starts with <code>allow</code> or <code>deny</code>, then <code>publish</code>,{' '}
+            <code>subscribe</code> or <code>all</code>. <code>user=</code> and <code>client=</code> restrict it to a
+            user or client; otherwise it applies to all clients. Rule sets are evaluated in name order.
+          </p>
+        </section>
       )}
     </>
   );
 }
 
-interface RuleFormProps {
-  readonly verb: 'Add' | 'Save';
-  readonly rule?: string;
-  /** Returns the set with the rule of the form. */
-  readonly setWith: (rule: string, form: FormData) => RuleSetChange | Promise<RuleSetChange>;
-  readonly preview: Changes['preview'];
-  readonly save: (set: RuleSetChange) => Promise<string>;
-  /** The fields that place the rule. */
-  readonly children: ComponentChildren;
-}
+const RuleField = ({ rule = '' }: { readonly rule?: string }): JSX.Element => (
+  <label class="wide">
+    Rule
+    <input
+      name="rule"
+      class="mono"
+      placeholder="allow subscribe user=ann garden/#"
+      defaultValue={rule}
+      spellcheck={false}
+      required
+    />
+  </label>
+);
 
-/** The first submit previews the affected clients. The second stores exactly the set that was previewed. */
-function RuleForm({ verb, rule = '', setWith, preview, save, children }: RuleFormProps): JSX.Element {
-  const [shown, setShown] = useState<{ fields: string; set: RuleSetChange; preview: RuleSetPreview }>();
-  const act = async (form: FormData): Promise<string | undefined> => {
-    const fields = JSON.stringify([...form]);
-    setShown(undefined);
-    if (fields === shown?.fields) return await save(shown.set);
-    const set = await setWith(fieldValue(form, 'rule') ?? '', form);
-    return void setShown({ fields, set, preview: await preview(set) });
-  };
-  return (
-    <div onInput={() => setShown(undefined)}>
-      <ChangeForm verb={shown ? `${verb} the rule` : `${verb}…`} act={act}>
-        <label class="wide">
-          Rule
-          <input
-            name="rule"
-            class="mono"
-            placeholder="allow subscribe user=ann garden/#"
-            defaultValue={rule}
-            spellcheck={false}
-            required
-          />
-        </label>
-        {children}
-      </ChangeForm>
-      {shown && <RulePreview preview={shown.preview} />}
-    </div>
-  );
-}
+const ruleIn = (form: FormData): string => fieldValue(form, 'rule') ?? '';
 
 const fetchSet = (name: string): Promise<RuleSet | undefined> =>
   get<RuleSet>('/authorization/rules/{name}', { name }).catch((error: RequestError) => {
@@ -124,24 +100,26 @@ interface AddRuleProps {
 function AddRule({ sets, isWhole, changes }: AddRuleProps): JSX.Element {
   // Only the last set is a safe default. In an earlier one, a new rule would override the rules of later sets.
   const [lastName, setLastName] = useState(isWhole ? (sets.at(-1)?.name ?? NEW_SET) : '');
-  const setWith = async (rule: string, form: FormData): Promise<RuleSetChange> => {
+  const setOf = async (form: FormData): Promise<RuleSetChange> => {
     const name = fieldValue(form, 'name') ?? NEW_SET;
     const before = sets.find((one) => one.name === name) ?? (isWhole ? undefined : await fetchSet(name));
-    return { name, rules: [...(before?.rules ?? []), rule], revision: before?.revision ?? 'none' };
+    return { name, rules: [...(before?.rules ?? []), ruleIn(form)], revision: before?.revision ?? 'none' };
   };
-  const save = (set: RuleSetChange): Promise<string> => {
-    setLastName(set.name);
-    return changes.save(set, 'The rule was added.');
+  const addition = changes(setOf, 'The rule was added.');
+  const act = (form: FormData, preview: PreviewedSet): Promise<string> => {
+    setLastName(preview.set.name);
+    return addition.act(form, preview);
   };
   return (
-    <RuleForm verb="Add" setWith={setWith} preview={changes.preview} save={save}>
+    <ChangeForm label="Add…" verb="Add the rule" {...addition} act={act}>
+      <RuleField />
       <Input label="Append to rule set" name="name" list="rule-sets" defaultValue={lastName} required />
       <datalist id="rule-sets">
         {sets.map(({ name }) => (
           <option key={name} value={name} />
         ))}
       </datalist>
-    </RuleForm>
+    </ChangeForm>
   );
 }
 
@@ -177,12 +155,7 @@ function RuleTable({ list, paging, changes }: RuleTableProps): JSX.Element {
       </thead>
       <tbody>
         {rows.map((row, position) => (
-          <RuleRow
-            key={`${row.from?.name} ${row.index} ${row.rule}`}
-            {...row}
-            number={(isFromStart ? position : row.index) + 1}
-            changes={changes}
-          />
+          <RuleRow key={keyOf(row)} {...row} number={(isFromStart ? position : row.index) + 1} changes={changes} />
         ))}
       </tbody>
     </table>
@@ -202,91 +175,76 @@ interface RuleRowProps {
 
 const without = (set: RuleSet, index: number): RuleSet => ({ ...set, rules: set.rules.toSpliced(index, 1) });
 
+/** A rule keeps its key when it is renumbered, so that its open editor follows it. */
+function keyOf({ rule, from, index }: Pick<RuleRowProps, 'rule' | 'from' | 'index'>): string {
+  const isFirst = from?.rules.indexOf(rule) === index;
+  return JSON.stringify([from?.name, rule, isFirst || index]);
+}
+
 function RuleRow(row: RuleRowProps): JSX.Element {
   const { rule, from, index, number, changes } = row;
-  const [isEditing, setEditing] = useState(false);
   return (
-    <>
-      <tr>
-        <td class="num dim">{number}</td>
-        <td>
-          <code>
-            <bdi>{rule}</bdi>
-          </code>
-        </td>
-        <td class="dim" data-t="Source">
-          {from?.name ?? 'the configuration'}
-        </td>
-        <td class="num">
-          {from && (
-            <>
-              <button type="button" class="plain" aria-expanded={isEditing} onClick={() => setEditing(!isEditing)}>
-                Edit…
-              </button>{' '}
-              <Confirm
-                label="Remove…"
-                isPlain
-                question={`Rule ${number} will be removed on every node: ${rule}`}
-                preview={() => changes.preview(without(from, index))}
-                details={PermissionChanges}
-                verb="Remove the rule"
-                act={() => changes.save(without(from, index), 'The rule was removed.')}
-                isDestructive
-              />
-            </>
-          )}
-        </td>
-      </tr>
-      {from && isEditing && <EditRule {...row} from={from} onClose={() => setEditing(false)} />}
-    </>
+    <tr>
+      <td class="num dim">{number}</td>
+      <td>
+        <code>
+          <bdi>{rule}</bdi>
+        </code>
+      </td>
+      <td class="dim" data-t="Source">
+        {from?.name ?? 'the configuration'}
+      </td>
+      <td class="num">
+        {from && (
+          <>
+            <EditRule {...row} from={from} />{' '}
+            <Confirm
+              label="Remove…"
+              isPlain
+              question={`Rule ${number} will be removed on every node: ${rule}`}
+              verb="Remove the rule"
+              {...changes(() => without(from, index), 'The rule was removed.')}
+              isDestructive
+            />
+          </>
+        )}
+      </td>
+    </tr>
   );
 }
 
 /** Changes the text and the position of a rule in one request, so that no client loses its access in between. */
-function EditRule({
-  rule,
-  from,
-  index,
-  number,
-  changes,
-  onClose,
-}: RuleRowProps & { from: RuleSet; onClose: () => void }): JSX.Element {
+function EditRule({ rule, from, index, number, changes }: RuleRowProps & { from: RuleSet }): JSX.Element {
   const first = number - index;
-  const cell = useRef<HTMLTableCellElement>(null);
-  useEffect(() => cell.current?.querySelector('input')?.focus(), []);
-  const setWith = (edited: string, form: FormData): RuleSetChange => ({
+  const last = first + from.rules.length - 1;
+  const setOf = (form: FormData): RuleSetChange => ({
     ...from,
-    rules: without(from, index).rules.toSpliced(Number(form.get('number')) - first, 0, edited),
+    rules: without(from, index).rules.toSpliced(Number(form.get('number')) - first, 0, ruleIn(form)),
   });
-  const save = async (set: RuleSetChange): Promise<string> => {
-    await showResult(changes.save(set, 'The rule was saved.'));
-    onClose();
-    return '';
-  };
+  const fields = (
+    <>
+      <RuleField rule={rule} />
+      <Input
+        // A change elsewhere can renumber the rules.
+        key={`${first} ${number}`}
+        label={`Number (${first} to ${last})`}
+        name="number"
+        type="number"
+        min={first}
+        max={last}
+        defaultValue={number}
+        required
+      />
+    </>
+  );
   return (
-    <tr class="editor">
-      <td colSpan={4} ref={cell}>
-        <div class="sure">
-          <RuleForm verb="Save" rule={rule} setWith={setWith} preview={changes.preview} save={save}>
-            <Input
-              // A change of an earlier set renumbers the rules.
-              key={first}
-              label={`Number (${first} to ${first + from.rules.length - 1})`}
-              name="number"
-              type="number"
-              min={first}
-              max={first + from.rules.length - 1}
-              defaultValue={number}
-              required
-            />
-          </RuleForm>
-          <div>
-            <button type="button" onClick={onClose}>
-              Cancel
-            </button>
-          </div>
-        </div>
-      </td>
-    </tr>
+    <Confirm
+      label="Edit…"
+      isPlain
+      question={`Rule ${number}, of the set ${from.name}: ${rule}`}
+      fields={fields}
+      verb="Save the rule"
+      {...changes(setOf, 'The rule was saved.')}
+    />
   );
 }

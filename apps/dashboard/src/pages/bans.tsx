@@ -1,13 +1,12 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import { Confirm, deletesData } from '../components/confirm-button.js';
+import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { ErrorText, Warnings } from '../components/error-text.js';
+import { ErrorText } from '../components/error-text.js';
 import { describeEmptyPage, ListPages, ListSearch } from '../components/list-controls.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun } from '../data/api-client.js';
-import type { Ban, BanList, Preview } from '../data/api-types.js';
+import type { Ban, BanList } from '../data/api-types.js';
 import { useListPage } from '../data/use-list-page.js';
 import { clockTime } from '../format.js';
 
@@ -20,29 +19,22 @@ const LENGTHS = [
   [0, 'permanent'],
 ] as const;
 
+const banIn = (form: FormData) => ({
+  kind: form.get('kind'),
+  value: fieldValue(form, 'value'),
+  reason: fieldValue(form, 'reason'),
+  durationSeconds: Number(form.get('duration')) || undefined,
+});
+
 export function Bans(): JSX.Element {
   const list = useListPage<BanList>('/bans');
   const { data, error, refetch } = list;
   const items = data?.items ?? [];
-  // A ban that deletes messages is added by a second submit.
-  const [asked, setAsked] = useState<{ readonly target: string; readonly preview: Preview }>();
-  const add = async (form: FormData): Promise<string | undefined> => {
-    const kind = form.get('kind');
-    const value = fieldValue(form, 'value');
-    const reason = fieldValue(form, 'reason');
-    const durationSeconds = Number(form.get('duration')) || undefined;
-    const ban = { kind, value, reason, durationSeconds };
-    const target = `${kind} ${value}`;
-    const preview = asked?.target === target ? undefined : await dryRun('POST', '/bans', ban);
-    if (preview && deletesData(preview)) return void setAsked({ target, preview });
-    setAsked(undefined);
-    return change('POST', '/bans', ban).finally(refetch);
-  };
   const remove = ({ kind, value }: Ban): JSX.Element => (
     <Confirm
       label="Remove…"
       isPlain
-      question={`The ${kind} ${value} will be able to connect again.`}
+      preview={() => dryRun('DELETE', '/bans/{kind}/{value}', { kind, value }).finally(refetch)}
       verb="Remove the ban"
       act={() => change('DELETE', '/bans/{kind}/{value}', { kind, value }).finally(refetch)}
     />
@@ -72,18 +64,17 @@ export function Bans(): JSX.Element {
       <ListPages list={list} />
       <section>
         <h2>Add a ban</h2>
-        <ChangeForm verb={asked ? 'Ban anyway' : 'Ban'} act={add}>
+        <ChangeForm
+          label="Ban…"
+          verb="Add the ban"
+          preview={(form) => dryRun('POST', '/bans', banIn(form))}
+          act={(form) => change('POST', '/bans', banIn(form)).finally(refetch)}
+        >
           <Select label="Type" name="kind" choices={Object.entries(KINDS)} />
-          <Input label="Value" name="value" spellcheck={false} required onInput={() => setAsked(undefined)} />
+          <Input label="Value" name="value" spellcheck={false} required />
           <Select label="Duration" name="duration" choices={LENGTHS} />
           <Input label="Reason" name="reason" />
         </ChangeForm>
-        {asked && (
-          <p class="lost-t" role="status">
-            {asked.preview.message}
-          </p>
-        )}
-        <Warnings warnings={asked?.preview.warnings} />
       </section>
     </>
   );

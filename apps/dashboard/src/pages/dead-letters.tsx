@@ -5,7 +5,7 @@ import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
 import { Facts } from '../components/facts-list.js';
-import { PageButtons } from '../components/page-buttons.js';
+import { ListPages } from '../components/list-controls.js';
 import { PayloadActions, PayloadView } from '../components/payload-view.js';
 import { exactValue, Input } from '../components/submit-form.js';
 import { change, dryRun, get } from '../data/api-client.js';
@@ -26,8 +26,8 @@ export function DeadLetters({ name, onChange }: { name: string; onChange: () => 
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const [checked, setChecked] = useState<readonly string[]>([]);
   const query = { name, topicFilter, limit: PAGE_SIZE, cursor: cursors.at(-1) };
-  const { data, error, refetch } = usePolling<DeadLetterList>(LIST, query, 3000);
-  const { items = [], total = 0, nextCursor } = data ?? {};
+  const { data, error, isLoading, refetch } = usePolling<DeadLetterList>(LIST, query, 3000);
+  const { items = [], total = 0 } = data ?? {};
   const search = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     setCursors([]);
@@ -91,12 +91,9 @@ export function DeadLetters({ name, onChange }: { name: string; onChange: () => 
         items={items}
         keyOf={({ id }) => id}
       />
+      <ListPages list={{ cursors, setCursors, data, isLoading }} />
       <div class="row after">
-        <PageButtons cursors={cursors} nextCursor={nextCursor} onChange={setCursors} />
-        {/* The key closes a confirmation whose selection has changed. */}
-        {total > 0 && (
-          <Actions key={JSON.stringify(selection)} name={name} what={what} selection={selection} onDone={onDone} />
-        )}
+        {total > 0 && <Actions name={name} what={what} selection={selection} onDone={onDone} />}
       </div>
     </section>
   );

@@ -111,7 +111,6 @@ function GroupDetail({ group, onChanged }: { group: KafkaGroup; onChanged: () =>
   );
 }
 
-/** Editing a field discards an open confirmation, because its preview is outdated. */
 function ResetForm({ group, onChanged }: { group: KafkaGroup; onChanged: () => void }): JSX.Element {
   const streams = streamsOf(group);
   const [fields, setFields] = useState({ stream: streams[0], target: 'earliest', value: '' });
@@ -141,7 +140,6 @@ function ResetForm({ group, onChanged }: { group: KafkaGroup; onChanged: () => v
       {(!hasValue || value !== '') && (
         <div class="after">
           <Confirm
-            key={JSON.stringify(input)}
             label="Reset…"
             preview={() => dryRun('POST', `${PATH}/reset`, input)}
             verb="Reset offsets"

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { PageButtons } from '../components/page-buttons.js';
+import { ListPages } from '../components/list-controls.js';
 import type { RetryingJob, RetryingJobList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
 import { clockSeconds, formatInteger } from '../format.js';
@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<RetryingJob>[] = [
 export function RetryingJobs({ name }: { name: string }): JSX.Element {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const query = { name, limit: PAGE_SIZE, cursor: cursors.at(-1) };
-  const { data, error } = usePolling<RetryingJobList>('/queues/{name}/retrying', query, 3000);
+  const { data, error, isLoading } = usePolling<RetryingJobList>('/queues/{name}/retrying', query, 3000);
   return (
     <section aria-label="Retrying jobs">
       <div class="title">
@@ -34,9 +34,7 @@ export function RetryingJobs({ name }: { name: string }): JSX.Element {
       </div>
       <ErrorText error={error} />
       <DataTable columns={COLUMNS} items={data?.items ?? []} keyOf={({ id }) => id} />
-      <div class="row after">
-        <PageButtons cursors={cursors} nextCursor={data?.nextCursor} onChange={setCursors} />
-      </div>
+      <ListPages list={{ cursors, setCursors, data, isLoading }} />
     </section>
   );
 }

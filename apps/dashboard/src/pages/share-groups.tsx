@@ -80,7 +80,7 @@ export function MemberTable({ title, members }: { title: string; members: ShareG
 /** The shared subscriptions that are not queues. */
 export function ShareGroups({ polled }: { polled: PolledPage<ShareGroupList> }): JSX.Element | null {
   const items = polled.data?.items ?? [];
-  if (items.length === 0 && polled.cursors.length === 0 && polled.nextCursor === undefined) return null;
+  if (items.length === 0 && polled.cursors.length === 0 && polled.data?.nextCursor === undefined) return null;
   const chosen = items.find(({ subscription }) => subscription === route.value.query.get('name'));
   const warnings = new Set([chosen, ...items].flatMap((group) => group?.warnings ?? []));
   return (

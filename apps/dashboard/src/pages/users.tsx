@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { showResult } from '../components/action-notice.js';
-import { Confirm, deletesData } from '../components/confirm-button.js';
+import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { ErrorText, Warnings } from '../components/error-text.js';
+import { ErrorText } from '../components/error-text.js';
 import { describeEmptyPage, ListPages, ListSearch } from '../components/list-controls.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
+import type { Change } from '../components/use-change.js';
 import { change, dryRun, RequestError } from '../data/api-client.js';
 import type { Preview, Role, User, UserList } from '../data/api-types.js';
 import { login, ROLES } from '../data/login-state.js';
@@ -27,23 +27,6 @@ const USER_ROLES = ['none', ...ROLES] as const;
 export function Users(): JSX.Element {
   const list = useListPage<UserList>('/users');
   const { data, error, refetch } = list;
-  const [warned, setWarned] = useState<{ readonly username: string | undefined; readonly preview: Preview }>();
-  const add = async (form: FormData): Promise<string | undefined> => {
-    const username = fieldValue(form, 'name');
-    const claims = claimsIn(form);
-    const user = {
-      username,
-      password: form.get('password') || undefined,
-      role: form.get('role'),
-      ...(Object.keys(claims).length > 0 && { claims }),
-    };
-    // The first user locks other clients out, so the operator sees the warnings first.
-    const preview = data?.items.length ? undefined : await dryRun('POST', '/users', user);
-    const isSeen = warned?.username === username && `${warned?.preview.warnings}` === `${preview?.warnings}`;
-    setWarned(preview?.warnings && !isSeen ? { username, preview } : undefined);
-    if (preview?.warnings && !isSeen) return undefined;
-    return change('POST', '/users', user).finally(refetch);
-  };
   const columns: Column<User>[] = [
     {
       name: 'User',
@@ -57,8 +40,6 @@ export function Users(): JSX.Element {
     { name: 'Claims', cell: ({ claims }) => <span dir="auto">{linesOf(claims).join(', ') || 'none'}</span> },
     { cell: (user) => <UserActions user={user} onChange={refetch} /> },
   ];
-  const disconnects = warned?.preview.wouldDelete['anonymousConnections'] !== undefined;
-  const confirmation = disconnects ? 'Save and disconnect them' : 'Save anyway';
   return (
     <>
       <p>
@@ -75,16 +56,30 @@ export function Users(): JSX.Element {
       <section>
         <h2>Add a user</h2>
         <p class="dim">The name of a certificate needs only claims.</p>
-        <ChangeForm verb={warned ? confirmation : 'Save'} act={add}>
+        <ChangeForm
+          label="Add…"
+          verb="Add the user"
+          preview={(form) => dryRun('POST', '/users', userIn(form))}
+          act={(form) => change('POST', '/users', userIn(form)).finally(refetch)}
+        >
           <Input label="Name" name="name" autocomplete="off" required />
           <PasswordField isOptional />
           <RoleField roles={USER_ROLES} initial="none" />
           <ClaimsField initial={{}} />
         </ChangeForm>
-        <Warnings warnings={warned?.preview.warnings} />
       </section>
     </>
   );
+}
+
+function userIn(form: FormData): object {
+  const claims = claimsIn(form);
+  return {
+    username: fieldValue(form, 'name'),
+    password: form.get('password') || undefined,
+    role: form.get('role'),
+    ...(Object.keys(claims).length > 0 && { claims }),
+  };
 }
 
 const linesOf = (claims: User['claims'] | undefined): string[] =>
@@ -113,57 +108,18 @@ const ClaimsField = ({ initial }: { initial: User['claims'] | undefined }): JSX.
   );
 };
 
-/** The consequences depend on what is typed, so a change that would delete something is confirmed a second time. */
-function EditClaims({ user, onChange }: { user: User; onChange: () => void }): JSX.Element {
-  const [opened, setOpened] = useState<User>();
-  const [seen, setSeen] = useState<{ readonly text: string; readonly preview: Preview }>();
-  const close = (): void => {
-    setOpened(undefined);
-    setSeen(undefined);
-  };
-  if (opened === undefined)
-    return (
-      <button type="button" class="plain" onClick={() => setOpened(user)}>
-        Change the claims…
-      </button>
-    );
-  const { username, revision } = opened;
-  const save = async (form: FormData): Promise<undefined> => {
-    const input = { username, claims: claimsIn(form) };
-    const text = JSON.stringify(input);
-    const preview = seen?.text === text ? undefined : await dryRun('PUT', USER, input, { revision }).finally(onChange);
-    if (preview && (deletesData(preview) || preview.warnings)) return void setSeen({ text, preview });
-    await showResult(change('PUT', USER, input, { revision }).finally(onChange));
-    return void close();
-  };
-  return (
-    <div class="sure">
-      <p>
-        A change closes the connections of {username}. Its clients lose the queued messages that the new claims deny.
-      </p>
-      <ChangeForm verb={seen ? 'Change them anyway' : 'Change the claims'} act={save}>
-        <ClaimsField initial={opened.claims} />
-      </ChangeForm>
-      <div aria-live="polite">
-        {seen && <p>{seen.preview.message}</p>}
-        <Warnings warnings={seen?.preview.warnings} />
-      </div>
-      <button type="button" onClick={close}>
-        Cancel
-      </button>
-    </div>
-  );
-}
-
 function UserActions({ user, onChange }: { user: User; onChange: () => void }): JSX.Element {
-  const { username, role, revision } = user;
-  const set = (field: 'password' | 'role') => (form: FormData) =>
-    change('PUT', USER, { username, [field]: form.get(field) }, { revision }).finally(onChange);
-  const [hasTokens, setHasTokens] = useState(false);
-  const previewRemoval = async (): Promise<Preview> => {
-    const { warnings = [], ...preview } = await dryRun('DELETE', USER, { username }, { revision });
-    setHasTokens(warnings.some((warning) => REVOKE_ADVICE.test(warning)));
-    return { ...preview, warnings: warnings.map((warning) => warning.replace(REVOKE_ADVICE, '')) };
+  const { username, role, claims, revision } = user;
+  // A request is refused if the user has changed elsewhere. The table must then show that change.
+  const setting = (read: (form: FormData) => object): Change => ({
+    preview: (form) => dryRun('PUT', USER, { username, ...read(form) }, { revision }).finally(onChange),
+    act: (form, preview) =>
+      change('PUT', USER, { username, ...read(form), ...preview?.confirmWith }, { revision }).finally(onChange),
+  });
+  const previewRemoval = async (): Promise<Preview & { readonly hasTokens: boolean }> => {
+    const { warnings = [], ...preview } = await dryRun('DELETE', USER, { username }, { revision }).finally(onChange);
+    const hasTokens = warnings.some((warning) => REVOKE_ADVICE.test(warning));
+    return { ...preview, hasTokens, warnings: warnings.map((warning) => warning.replace(REVOKE_ADVICE, '')) };
   };
   const remove = (form: FormData) =>
     change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }, { revision }).finally(
@@ -179,24 +135,31 @@ function UserActions({ user, onChange }: { user: User; onChange: () => void }): 
         label="Set a password…"
         isPlain
         question={`Set a new password for ${username}. This ends the user's logins and connections. The role does not change.`}
-        more={<PasswordField />}
+        fields={<PasswordField />}
         verb="Set the password"
-        act={set('password')}
+        {...setting((form) => ({ password: form.get('password') }))}
       />
       <Confirm
         label="Change the role…"
         isPlain
-        question={`The new role of ${username} takes effect immediately.${own}`}
-        more={<RoleField roles={USER_ROLES} initial={role ?? 'none'} />}
+        question={`${username} has ${role ? `the role ${role}` : 'no role'}. A new role takes effect immediately.${own}`}
+        fields={<RoleField roles={USER_ROLES} initial={role ?? 'none'} />}
         verb="Change the role"
-        act={set('role')}
+        {...setting((form) => ({ role: form.get('role') }))}
       />
-      <EditClaims user={user} onChange={onChange} />
+      <Confirm
+        label="Change the claims…"
+        isPlain
+        question={`The claims of ${username}: ${linesOf(claims).join(', ') || 'none'}.`}
+        fields={<ClaimsField initial={claims} />}
+        verb="Change the claims"
+        {...setting((form) => ({ claims: claimsIn(form) }))}
+      />
       <Confirm
         label="Remove…"
         isPlain
         preview={previewRemoval}
-        {...(hasTokens && { more: <RevokeTokensField /> })}
+        details={({ hasTokens }) => (hasTokens ? <RevokeTokensField /> : null)}
         question={own}
         verb="Remove the user"
         act={remove}

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { ActionNotice } from '../components/action-notice.js';
+import { ConfirmationDialog } from '../components/confirm-button.js';
 import { Problems } from '../components/problem-banner.js';
 import { AttentionContext, usePolledAttention } from '../data/attention.js';
 import { outage, startLive, subscribe } from '../data/live-stream.js';
@@ -94,6 +95,7 @@ function Console(): JSX.Element {
           <ActionNotice />
         </main>
       </AttentionContext.Provider>
+      <ConfirmationDialog />
       <KeysDialog />
     </div>
   );

@@ -24,6 +24,7 @@ export function watchKeys(): () => void {
   let key = '';
   const press = (event: KeyboardEvent): void => {
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
+    if (document.querySelector('dialog.confirmation')) return;
     const before = key;
     key = event.key;
     // There is no timeout between the two keys, for accessibility.

@@ -10,7 +10,7 @@ export function ignoreRepeatedActivation(): void {
     event.preventDefault();
     event.stopPropagation();
   };
-  addEventListener('click', (event) => event.detail > 1 && ignore(event, 'button, .sure'), { capture: true });
+  addEventListener('click', (event) => event.detail > 1 && ignore(event, 'button, td a, .sure'), { capture: true });
   addEventListener(
     'keydown',
     (event) => event.repeat && event.key === 'Enter' && ignore(event, 'button, input, select'),

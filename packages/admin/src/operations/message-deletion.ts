@@ -2,7 +2,7 @@
 
 import { formatList } from '@robustmq/stdx/internal/wording';
 import type { Preview } from '../api-schemas/index.js';
-import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import type { Services } from './operation.js';
@@ -12,6 +12,12 @@ type PreviewFields = Omit<Preview, 'dryRun'>;
 export interface MessageDeletion {
   /** `queuedMessages` includes the backlogs of `shareGroups`. */
   readonly counts: Readonly<Record<'subscriptions' | 'queuedMessages' | 'shareGroups' | 'delayedMessages', number>>;
+  /** The wills that would not be published when their connections are closed. */
+  readonly wills?: number;
+  /** The connections that would be closed, if every node has counted them. */
+  readonly connections?: number | undefined;
+  /** Whether the change would refuse a client of the user. */
+  readonly isLockedOut?: boolean;
   readonly isExact: boolean;
   /** False if more may be deleted than was counted. */
   readonly isComplete: boolean;
@@ -71,6 +77,14 @@ export async function sumOfDeletions(
       shareGroups: emptied.length,
       delayedMessages: delayed?.messages ?? 0,
     },
+    wills: nodes.reduce((sum, { wills = 0 }) => sum + wills, 0),
+    connections:
+      nodes.length > 0 &&
+      withoutStandbys(missing).length === 0 &&
+      nodes.every(({ connections }) => connections !== undefined)
+        ? nodes.reduce((sum, { connections = 0 }) => sum + connections, 0)
+        : undefined,
+    isLockedOut: nodes.some(({ isLockedOut }) => isLockedOut),
     isExact: queues.every(({ isExact }) => isExact),
     isComplete: gaps.length === 0,
     warnings: [...named, ...gaps],
@@ -100,6 +114,7 @@ export const describeQueued = (messages: number, isExact: boolean): string =>
 export function withCounts<Fields extends PreviewFields>(preview: Fields, deletion: MessageDeletion): Fields {
   const wouldDelete = { ...preview.wouldDelete };
   for (const [kind, count] of Object.entries(deletion.counts)) wouldDelete[kind] = count + (wouldDelete[kind] ?? 0);
+  if (deletion.wills) wouldDelete['wills'] = deletion.wills;
   const warnings = [...new Set([...(preview.warnings ?? []), ...deletion.warnings])];
   return {
     ...preview,
@@ -116,10 +131,12 @@ export function withDeletion<Fields extends PreviewFields>(
   reason: string,
 ): Fields {
   const { subscriptions, queuedMessages, delayedMessages } = deletion.counts;
+  const { wills = 0 } = deletion;
   const lost = [
     subscriptions > 0 && plural(subscriptions, 'subscription'),
     queuedMessages > 0 && describeQueued(queuedMessages, deletion.isExact),
     delayedMessages > 0 && plural(delayedMessages, 'delayed message'),
+    wills > 0 && plural(wills, 'will'),
   ].filter((part) => part !== false);
   const sentences = lost.length === 0 ? '' : ` ${WOULD_DELETE} ${formatList(lost)}. ${reason}`;
   return withCounts({ ...preview, message: preview.message + sentences }, deletion);
@@ -134,7 +151,16 @@ export async function withDisconnect<Fields extends PreviewFields>(
   if (!('cluster' in services)) return preview;
   const deletion = await previewDeletion({ change: 'disconnect', kind, value }, services.cluster);
   const counts = { ...deletion.counts, subscriptions: 0 }; // such a client subscribes on every connection
-  return withDeletion(preview, { ...deletion, counts }, 'A clean session ends with its connection.');
+  const { connections } = deletion;
+  const matching =
+    kind !== 'client' && connections !== undefined
+      ? ` ${plural(connections, 'client is', 'clients are')} connected ${kind === 'user' ? 'as this user' : 'from there'}.`
+      : '';
+  return withDeletion(
+    { ...preview, message: preview.message + matching },
+    { ...deletion, counts },
+    'A clean session ends with its connection.',
+  );
 }
 
 export const ON_RECONNECT =

@@ -133,6 +133,14 @@ export class AccessQueries {
     return { before, after, changed: [DENY_ALL], disconnects: true };
   }
 
+  /** Counts what a read-only role would close and delete. It bars each client to which no rule allows a topic. */
+  async previewReadOnlyRole(username: string): Promise<PreviewedDeletion & { readonly isLockedOut: boolean }> {
+    const isBarred = (client: ClientIdentity): boolean => !this.#access.acl.grantsAnythingTo(client);
+    const deletion = await this.#admin.deletionPreview.ofDisconnect({ kind: 'user', value: username }, isBarred);
+    const anyClient = this.#access.withCurrentClaims(identityOf({ clientId: username, username }));
+    return { ...deletion, isLockedOut: deletion.connections > 0 || isBarred(anyClient) };
+  }
+
   /**
    * Returns the ids of the connected clients that must log in again under these options, and the number of persistent
    * sessions whose clients may get another name. Errors: INVALID_OPTION; MetaError.
