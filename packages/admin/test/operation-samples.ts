@@ -106,6 +106,7 @@ const TRAFFIC: Samples = {
   disconnectClient: withClient(),
   deleteSession: withClient(),
   deleteSessions: { input: { clientIdPattern: 'retired-*' } },
+  releaseSessions: { input: { usernamePattern: 'retired-*' } },
   rewindSession: async (api) => {
     await withStream({})(api);
     const sample = await withClient({ from: 'earliest' })(api);

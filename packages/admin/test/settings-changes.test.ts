@@ -105,7 +105,7 @@ it('counts the sessions that another source of user names would lock, and names 
   device.disconnect();
   await device.closed;
   const file = { ...services.jwt, 'mqtt.auth.jwt.username_claim': 'name' };
-  const counted = /1 persistent session of node 1 will refuse .*session_takeover/;
+  const counted = /1 persistent session of node 1 will refuse .*clients release/;
   server.write(file);
   expect(await server.run('reload --dry-run')).toEqual(result(0, counted));
   expect(await server.apply(file, '--dry-run')).toEqual(result(0, counted));

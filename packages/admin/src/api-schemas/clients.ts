@@ -108,6 +108,15 @@ export type Rewind = z.infer<typeof Rewind>;
 
 export const RewindPreview = Preview.extend(Rewind.shape);
 
+export const ReleasedSessions = Result.extend({
+  releasedCount: z.number(),
+  alreadyReleasedCount: z.number().describe('The matching sessions that were released before this request.'),
+  remainingCount: z
+    .number()
+    .describe('The sessions that may be left on the responding nodes. Repeat the request until it is 0.'),
+  unreachableNodes,
+});
+
 export const DeletedSessions = Result.extend({
   deletedCount: z.number(),
   remainingCount: z

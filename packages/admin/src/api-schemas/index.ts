@@ -35,6 +35,7 @@ export {
   ClientState,
   ClientSummary,
   DeletedSessions,
+  ReleasedSessions,
   Rewind,
   RewindPreview,
   Session,

@@ -34,6 +34,7 @@ import { fromPeerPayload } from './payloads.js';
 import { CLIENT_ORDERS, CLIENT_STATES } from './peer-names.js';
 import { checkRole } from './run-operation.js';
 import { deleteSessions } from './session-pruning.js';
+import { releaseSessions } from './session-release.js';
 import { addKickBan, KICK_MS } from './temporary-kick-ban.js';
 
 const RECENT_EVENTS_MAX = 20;
@@ -194,6 +195,7 @@ export const clientOperations = {
   getSession,
   deleteSession,
   deleteSessions,
+  releaseSessions,
 };
 
 /** The session of a bridge is its queue. Errors: PERMISSION_DENIED. */

@@ -18,8 +18,8 @@ export function adviceForCause(
     client_id: { message: 'Change the client id. mqtt.auth.client_ids may require a certain one for its user.' },
     session_owner: {
       message:
-        'Give the client an id of its own. To release this id, delete the session of its owner, with its queued messages.',
-      command: `robust-server clients delete ${names.client}`,
+        'Give the client an id of its own. If its user name has changed, release the session, and let the new user read its topics. `clients delete` frees the id too, but deletes the queued messages.',
+      command: `robust-server clients release ${names.client}`,
     },
     will: {
       message: 'Correct the will of the client, or allow it to publish to that topic.',

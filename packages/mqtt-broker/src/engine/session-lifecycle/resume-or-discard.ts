@@ -16,8 +16,8 @@ export function resumeOrDiscard(
 }
 
 /**
- * Returns whether the session belongs to another user. Only the user who created a session may resume it, so that
- * knowing a client id gives no access to its queued messages.
+ * Returns whether the session belongs to another user. Only its owner may resume a session, so that knowing a client
+ * id gives no access to its queued messages. For a released one, the caller has checked the new user's permissions.
  */
 function belongsToAnotherUser(
   session: Session,
@@ -25,7 +25,7 @@ function belongsToAnotherUser(
   refusals: RateLimitedLog,
 ): boolean {
   const owner = session.username;
-  if (owner === undefined || owner === username) return false;
+  if (owner === undefined || owner === username || (session.isTransferable && username)) return false;
   const fields = { clientId: session.clientId, owner, username };
   refusals.log(fields, 'a session belongs to another user, so it is discarded instead of resumed');
   return true;

@@ -293,6 +293,7 @@ export class SessionLifecycle {
     const { will } = request.connect;
     const from = session.phase;
     const before = from === 'new' ? undefined : session.record();
+    if (session.username !== username) session.isTransferable = undefined;
     session.username = username;
     session.loginPermissions = loginPermissions;
     this.#move(session, 'connect');

@@ -8,6 +8,7 @@ import type { SessionLifecycle } from '../../engine/session-lifecycle/session-li
 import type { SessionRegistry } from '../../engine/session-lifecycle/session-registry.js';
 import type { Session } from '../../sessions/state/session.js';
 import type { DeletionRecorder } from '../backlog/deletion-recorder.js';
+import { nameMatcher } from './name-pattern.js';
 
 /** A session must meet all given conditions. */
 interface SessionSelector {
@@ -67,25 +68,12 @@ export class OfflineSessions {
 
   #matcher({ offlineForSeconds, clientIdPattern = '*' }: SessionSelector): (session: Session) => boolean {
     const latestMs = offlineForSeconds ? timeAgo(this.#deps.clock, offlineForSeconds * 1000) : Number.POSITIVE_INFINITY;
-    const parts = clientIdPattern.split('*');
+    const matchesId = nameMatcher(clientIdPattern);
     return ({ clientId, link, expirySeconds, offlineSinceMs }) =>
       link === undefined &&
       expirySeconds > 0 && // otherwise it is ending already
       (offlineSinceMs ?? Number.POSITIVE_INFINITY) <= latestMs &&
       clientKind(clientId).canBeDeletedInBulk &&
-      matchesParts(clientId, parts);
+      matchesId(clientId);
   }
-}
-
-/** `parts` are the texts around the wildcards. A regular expression could backtrack for minutes on a long id. */
-function matchesParts(text: string, [first = '', ...rest]: readonly string[]): boolean {
-  const last = rest.pop();
-  if (last === undefined) return text === first;
-  let end = first.length;
-  for (const part of rest) {
-    const at = text.indexOf(part, end);
-    if (at < 0) return false;
-    end = at + part.length;
-  }
-  return text.startsWith(first) && text.endsWith(last) && end <= text.length - last.length;
 }

@@ -12,6 +12,7 @@
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
 // `spans` is present for a bridge whose filters overlap streams (replay-spans.ts). Release 0.14 drops it.
 // `packet` is the outbound packet id with which a restored session continues. Release 0.8 drops it.
+// `released` is true if another user may take the session over. Release 0.15 drops it, so that `user` keeps the session.
 // `requested` is the expiry that CONNECT asked for, if `expiry` is the server's maximum.
 // A will has `allowed` if an aedes program has judged it at CONNECT, and `original` if the program has changed it.
 // `original` omits an unchanged payload. Release 0.10 ignores both, and reads the changed will.
@@ -80,6 +81,8 @@ export interface RewindRecord {
 export interface SessionRecord {
   /** The user who owns the session, or undefined if it is anonymous. */
   readonly username: string | undefined;
+  /** Set if an operator has released the session, until another user owns it (engine/session-lifecycle/session-owner.ts). */
+  readonly isTransferable?: true | undefined;
   /** Those of the last login, for previews and diagnosis. Deliveries use those of the connection. */
   readonly loginPermissions?: string | undefined;
   /** The session's first epoch. Any state with a lower epoch belongs to an ended session of this client id. */
@@ -133,6 +136,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
     JSON.stringify({
       v: FORMAT,
       user: username,
+      released: record.isTransferable,
       login: record.loginPermissions,
       born,
       from: beginnings,
@@ -186,6 +190,7 @@ function encodeWillMessage(will: Will): { readonly payload: string; readonly [fi
 interface WrittenSession {
   v?: unknown;
   user?: unknown;
+  released?: unknown;
   login?: unknown;
   born?: unknown;
   from?: unknown;
@@ -241,6 +246,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
       rewind: written.rewind === undefined ? undefined : decodeRewind(written.rewind),
       nextPacketId: wholeNumber(written.packet ?? 0, 'packet', 0xffff) || undefined,
       ...decodeLoginField(written.login),
+      ...(written.released === true && { isTransferable: true as const }),
       ...(written.spans !== undefined && { replaySpans: decodeReplaySpans(written.spans) }),
     };
     return { record, subscriptions };

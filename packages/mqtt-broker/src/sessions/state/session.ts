@@ -167,6 +167,8 @@ export class Session implements Consumer {
   username: string | undefined;
   /** Only a session that has login permissions gets the property. */
   declare private login: string | undefined;
+  /** Only a session that has been released gets the property. */
+  declare private transferable: true | undefined;
   /** Only a bridge that has needed them gets the property. */
   declare private spans: readonly ReplaySpan[] | undefined;
   /** The session's first epoch. `epoch` is the latest, and increases with every connection. */
@@ -528,6 +530,15 @@ export class Session implements Consumer {
     if (text !== this.login) this.login = text;
   }
 
+  /** See SessionRecord. */
+  get isTransferable(): true | undefined {
+    return this.transferable;
+  }
+
+  set isTransferable(value: true | undefined) {
+    if (value !== this.transferable) this.transferable = value;
+  }
+
   /** The messages that the plain subscriptions leave to replays. */
   get replaySpans(): readonly ReplaySpan[] | undefined {
     return this.spans;
@@ -546,6 +557,7 @@ export class Session implements Consumer {
     assert(holder === undefined || holder.since <= epoch, 'ownership must not start after the current epoch');
     return {
       username,
+      isTransferable: this.transferable,
       loginPermissions: this.login,
       born,
       beginnings,
@@ -579,6 +591,7 @@ export class Session implements Consumer {
     const { lateWills, holder, isUntold, imported, rewind } = record; // an absent field must be reset too
     // With these type arguments, compilation fails if the record has a field that Session lacks.
     Object.assign<Required<SessionRecord>, SessionRecord, Partial<SessionRecord>>(this, record, {
+      isTransferable: record.isTransferable,
       loginPermissions: record.loginPermissions,
       requestedExpirySeconds: record.requestedExpirySeconds,
       lateWills,
