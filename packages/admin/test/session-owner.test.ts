@@ -57,7 +57,7 @@ it('`clients release` previews, needs --yes for a selection, and releases only w
   expect((await server.run('clients release')).outcome).toBe('USAGE');
   expect((await server.run('clients release absent')).text).toContain('absent has no persistent session');
   expect((await connect('pump', 'heir')).reasonCode).toBe(0x85);
-  expect(server.warnings).toContainEqual(expect.stringContaining('`clients release ID`'));
+  expect((await server.run('events')).text).toContain('`clients release ID`');
 
   expect(await server.run('clients release --user-pattern old/* --yes')).toEqual({
     outcome: 0,

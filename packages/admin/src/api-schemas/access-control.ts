@@ -84,14 +84,6 @@ const credentials = z.object({
 
 export const GeneratedPassword = Result.extend(credentials.shape);
 
-export const UserPreview = Preview.extend({
-  newlyReadableMessages: z
-    .number()
-    .optional()
-    .describe('The queued messages that existing sessions can get only with the new claims. Absent if there are none.'),
-});
-export type UserPreview = z.infer<typeof UserPreview>;
-
 export const UserBatch = Result.extend({ credentials: z.array(credentials).describe('In the order of the request.') });
 
 const apiTokens = z

@@ -118,6 +118,10 @@ export const Preview = z.object({
     .boolean()
     .optional()
     .describe('True if more may be lost than `wouldDelete` counts. `warnings` says why.'),
+  newlyReadableMessages: z
+    .number()
+    .optional()
+    .describe('For a change of claims: the queued messages that existing sessions can get only with the new ones.'),
   confirmWith: z
     .record(z.string(), z.union([z.string(), z.number()]))
     .optional()

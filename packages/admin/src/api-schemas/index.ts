@@ -14,7 +14,6 @@ export {
   User,
   UserBatch,
   UserList,
-  UserPreview,
 } from './access-control.js';
 export {
   AuditEntry,
