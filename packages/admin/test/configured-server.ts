@@ -38,12 +38,18 @@ export class ConfiguredServer implements AsyncDisposable {
   readonly warnings: string[] = [];
   readonly #file = join(this.directory, 'node.toml');
   readonly #dataPath = join(this.directory, 'data');
+  readonly #set: readonly string[];
   #node: Node | undefined;
   #stop = async (): Promise<unknown> => undefined;
   #onWarning = (_line: string): void => {};
 
-  static async start(own: File = {}): Promise<ConfiguredServer> {
-    const server = new ConfiguredServer();
+  constructor(flags: readonly string[] = []) {
+    this.#set = [...SET, ...flags];
+  }
+
+  /** `flags` are further settings, as for `--set`. */
+  static async start(own: File = {}, flags?: readonly string[]): Promise<ConfiguredServer> {
+    const server = new ConfiguredServer(flags);
     server.write(own);
     await server.restart();
     return server;
@@ -67,8 +73,8 @@ export class ConfiguredServer implements AsyncDisposable {
     writeFileSync(this.#file, textOf(own));
   }
 
-  /** Resolves when it serves clients. */
-  async restart(): Promise<void> {
+  /** Resolves when it serves clients. With `hasFile: false`, it starts without `--config`. */
+  async restart({ hasFile = true } = {}): Promise<void> {
     await this.#stop();
     const stop = new AbortController();
     const environment = readEnvironment({});
@@ -80,7 +86,8 @@ export class ConfiguredServer implements AsyncDisposable {
       onHangUp: () => {},
       adopt: () => {},
     };
-    const load = () => loadConfig({ file: this.#file, dataPath: this.#dataPath, set: SET, environment });
+    const load = () =>
+      loadConfig({ file: hasFile ? this.#file : undefined, dataPath: this.#dataPath, set: this.#set, environment });
     const loaded = load();
     await new Promise<void>((resolve, reject) => {
       const warn = (...line: unknown[]) => {
@@ -123,7 +130,13 @@ export class ConfiguredServer implements AsyncDisposable {
     line: string | readonly string[],
     options?: RunOptions,
   ): Promise<{ outcome: number | string; text: string }> {
-    const flags = ['--config', this.#file, '--data-path', this.#dataPath, ...SET.flatMap((one) => ['--set', one])];
+    const flags = [
+      '--config',
+      this.#file,
+      '--data-path',
+      this.#dataPath,
+      ...this.#set.flatMap((one) => ['--set', one]),
+    ];
     try {
       const { exitCode, lines, remarks } = await runCommand(
         [...(typeof line === 'string' ? line.split(' ') : line), ...flags],

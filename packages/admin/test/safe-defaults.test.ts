@@ -43,6 +43,16 @@ describe('Access rules', () => {
     expect(await server.readable(TOPICS)).toEqual(TOPICS);
   });
 
+  it('of a forgotten file are not replaced by a rule set, unlike those of an edited one', async () => {
+    await using server = await ConfiguredServer.start({ 'mqtt.acl.rules': ['deny all payroll/#'] });
+    expect(await server.run(['acls', 'add', 'all', 'allow all #'])).toMatchObject({ outcome: 0 });
+    await expect(server.restart({ hasFile: false })).rejects.toThrow(/Pass --config .*node.toml/);
+    server.write({});
+    await server.restart();
+    await server.restart({ hasFile: false });
+    expect(await server.readable(TOPICS)).toEqual(TOPICS);
+  });
+
   it('that a reload has added are needed at the next start', async () => {
     await using server = await ConfiguredServer.start();
     server.write(RULES);

@@ -2,7 +2,7 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { hashPassword } from '@robustmq/mqtt-broker';
 import { ConfiguredServer, type Services, startServices } from './configured-server.js';
 
@@ -212,6 +212,95 @@ it('fails one reload for an edit that the stored file overrides, and warns of it
     server.write(own);
     expect(await server.run('reload')).toEqual(result(0));
   }
+});
+
+it('a reload that lacks a confirmation still reads the password file', async () => {
+  const passwords = `${services.passwordFile}-3`;
+  writeFileSync(passwords, `ann:${await hashPassword('secret')}\n`);
+  await using server = await ConfiguredServer.start({ 'mqtt.auth.password_file': passwords });
+  const readable = () => server.readable(['a'], { username: 'ann', password: 'secret' });
+  expect(await readable()).toEqual(['a']);
+  writeFileSync(passwords, `bob:${await hashPassword('secret')}\n`);
+  server.write({ 'mqtt.auth.password_file': passwords, 'journal.retention': '1d' });
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /journal.retention.*`reload --yes`/));
+  expect(await readable()).toEqual([]);
+});
+
+it('a limit that is held back needs no answer on a terminal, but another value of it does', async () => {
+  await using server = await ConfiguredServer.start();
+  const declining = { isTerminal: true, input: 'n\n' };
+  server.write({ 'journal.retention': '1d' });
+  await server.restart();
+  server.write({ 'journal.retention': '1d', ...rules('allow all a') });
+  expect(await server.run('reload', declining)).toEqual(result(0, /applied: mqtt.acl.rules; journal.retention keeps/));
+  expect(await server.run('reload --yes --dry-run')).toEqual(result(0, /would apply journal.retention/));
+  server.write({ 'journal.retention': '2d', ...rules('allow all a') });
+  expect(await server.run('reload', declining)).toEqual(result('DECLINED'));
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID'));
+  server.write(rules('allow all a'));
+  await server.run('reload');
+  expect((await server.run('status')).text).not.toMatch(/held back/);
+});
+
+it.each([
+  ['of the dead letters', {}, 'refused', '$refused/#'],
+  ['that was removed', { 'streams.logs': { filter: 'logs/#' } }, 'logs', 'logs/#'],
+])('a new table needs a confirmation to shorten the retention of the stream %s', async (_, file, name, filter) => {
+  await using server = await ConfiguredServer.start(file);
+  server.write({});
+  expect(await server.run('reload')).toEqual(result(0));
+  server.write({ [`streams.${name}`]: { filter, retention: '1h' } });
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /streams.\w+.retention may delete/));
+  await server.restart();
+  expect(server.node.config.streams[name]?.retention_ms).toBeGreaterThan(3_600_000);
+});
+
+describe('A claim that no login supplies', () => {
+  const withClaim = (name: string) => rules(`allow all \${claim.${name}}/#`);
+  const refusal = /"tennant", which no login supplies/;
+  const startWithUser = async () => {
+    const server = await ConfiguredServer.start(withClaim('tenant'));
+    expect(await server.run('users add ann --generate --claim tenant=acme')).toEqual(result(0));
+    return server;
+  };
+
+  it('fails `config check` and a start if its rule or its quota is new', async () => {
+    await using server = await startWithUser();
+    const quota = { ...withClaim('tenant'), 'quotas.all': { per: 'claim.tennant', max_sessions: 5 } };
+    for (const file of [withClaim('tennant'), quota]) {
+      server.write(file);
+      for (const command of ['reload', 'config check'])
+        expect(await server.run(command)).toEqual(result('CONFIG_INVALID', refusal));
+      await expect(server.restart()).rejects.toThrow(refusal);
+      server.write(withClaim('tenant'));
+      await server.restart();
+    }
+  });
+
+  it('lets a server start that has run with it', async () => {
+    await using server = await startWithUser();
+    await server.run('users add bob --generate --claim site=north');
+    await server.run('users delete ann --yes');
+    await server.restart();
+    expect(await server.run('config check')).toEqual(result(0));
+  });
+
+  it('lets a server start that has no record, and so does a shorter retention', async () => {
+    await using server = await startWithUser();
+    await server.node.facts.meta?.put('settings/had-rules/1', Buffer.from('{"hasRules":true}')); // as 0.15.0 writes it
+    server.write({ ...withClaim('tennant'), 'journal.retention': '1h' });
+    await server.restart();
+    expect(server.node.config.journal.retention_ms).toBe(3_600_000);
+  });
+});
+
+it("keeps a node's refusal of anonymous clients, unless the stored file admits them", async () => {
+  await using server = await ConfiguredServer.start({ 'mqtt.auth.anonymous': 'nowhere' });
+  expect(await server.apply({ 'journal.retention': '30d' }, '')).toEqual(result(0));
+  await server.restart();
+  expect(await server.readable(['a'])).toEqual([]);
+  await server.apply({ 'mqtt.auth.anonymous': 'loopback' });
+  expect(await server.readable(['a'])).toEqual(['a']);
 });
 
 it('exports no secret, and escapes the stored text only on a terminal', async () => {

@@ -97,7 +97,10 @@ it('a rename that would abandon an inbound queue waits for a confirmation', asyn
   const names = async () =>
     JSON.parse((await run('bridges', 'list', '--json')).stdout).map(({ name }: { name: string }) => name);
   await writeFile(file, table('new'));
-  expect((await run('reload', '--no-json')).stdout).toContain('it may delete messages: bridges.old, bridges.new');
+  expect(await run('reload')).toMatchObject({
+    code: 78,
+    stderr: expect.stringContaining('the edit of bridges.old, bridges.new may delete messages'),
+  });
   expect(await names()).toEqual(['old']);
   await run('reload', '--yes');
   await eventually(async () => expect(await names()).toEqual(['new']));

@@ -61,13 +61,13 @@ it('a broker without a file inherits the retention, and serves only while no fil
   expect((await run('config', 'history')).text).toMatch(/Node \d+ has another broker's file/);
 
   await write('1.toml', rules('red'));
-  expect(await run('reload', '--all')).toEqual(
-    result(0, /applied: mqtt.acl.rules; not applied without a confirmation.*journal.retention.*it read .*1.toml/),
+  expect(await run('reload', '--all')).toEqual(result(78, /the edit of journal.retention may delete messages/));
+  expect(await run('reload', '--yes')).toEqual(
+    result(0, /applied: journal.retention, mqtt.acl.rules.*it read .*1.toml/),
   );
   await eventually(async () => expect(await checkOf(http)).toMatchObject({ ok: false }));
   expect(await runOn(2, 'status')).toEqual(result(69, /accepts no clients.*access rules.*config apply FILE/));
   await expect(mayPublish(2, 'blue/a')).rejects.toThrow();
-  expect(await run('reload', '--yes')).toEqual(result(0, /applied: journal.retention/));
 
   // Only this field tells the directory from one of 0.7.0.
   await cluster.end(2, 'SIGKILL');

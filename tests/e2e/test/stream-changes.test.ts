@@ -86,7 +86,7 @@ afterEach(cleanUp);
     await configure('load.filter = "load/#"', 'overlapping.filter = "load/1/#"');
     reload([1]);
     await cluster.serverOf(1).waitFor(({ msg }) => /not reloaded: .* overlap/.test(msg));
-    await configure('plant = { filter = "plant/#", retention = "1h" }', 'some.filter = "load/1/p1q2/#"');
+    await configure('plant = { filter = "plant/#", retention = "30d" }', 'some.filter = "load/1/p1q2/#"');
     reload(NODES);
     for (const node of NODES) await until(node, /^plant,some \| $/);
     await load.allGoOn();

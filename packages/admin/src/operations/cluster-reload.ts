@@ -21,13 +21,19 @@ export const reloadCluster = defineOperation({
   needs: 'cluster',
   input: ReloadInput,
   output: ClusterReloadResult,
-  preview: async (_input, context) => {
-    const { outputs, failures } = await askAll(context, { dryRun: true });
-    const previews = outputs.map(({ output }) => Preview.parse(output));
+  preview: async (input, context) => {
+    const ask = async (given: object) => {
+      const { outputs, failures } = await askAll(context, { dryRun: true, input: given });
+      return { previews: outputs.map(({ output }) => Preview.parse(output)), failures };
+    };
+    const first = await ask(input);
+    const needsConfirmation = first.previews.some(({ confirmWith }) => confirmWith);
+    // The confirmation goes to all nodes, and also applies what another one holds back.
+    const { previews, failures } = needsConfirmation && !input.confirmed ? await ask({ confirmed: 'yes' }) : first;
     return {
       message: [...previews, ...failures].map(({ message }) => message).join('\n'),
       ...sumOfEffects(previews),
-      ...(previews.some(({ confirmWith }) => confirmWith) && { confirmWith: { confirmed: 'yes' } }),
+      ...(needsConfirmation && { confirmWith: { confirmed: 'yes' } }),
     };
   },
   run: async (input, context) => {
@@ -47,7 +53,7 @@ export const reloadCluster = defineOperation({
 /** Sends the request of the `reload` command to every node. */
 async function askAll(
   { cluster, caller }: Context<'cluster'>,
-  { dryRun, input = {} }: { readonly dryRun: boolean; readonly input?: object },
+  { dryRun, input }: { readonly dryRun: boolean; readonly input: object },
 ) {
   const operation = `${reloadConfiguration.method} ${reloadConfiguration.path}`;
   const [{ answers, missing }, offline] = await Promise.all([

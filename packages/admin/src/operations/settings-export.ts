@@ -21,11 +21,11 @@ export const exportBrokerSettings = defineOperation({
   role: 'admin',
   needs: 'node',
   output: BrokerExport,
-  run: async (_input, { node: { settings, reloader } }) => ({
+  run: async (_input, { node: { settings } }) => ({
     text: exportSettings(settings.effective),
     hasFile: settings.own.hasSharedSettings === true,
     restartRequired: clusterChanges(settings.effective, settings.requested).map(({ key }) => key),
-    unconfirmed: [...reloader.unconfirmed],
+    unconfirmed: settings.heldBack?.map(({ key }) => key) ?? [],
   }),
 });
 

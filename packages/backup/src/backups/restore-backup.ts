@@ -8,15 +8,17 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { JournalBackup } from '@robustmq/journal-engine/client';
 import type { MetaService } from '@robustmq/meta-raft';
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import { LossStore } from '@robustmq/mqtt-broker/access';
 import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
 import { type Config, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import {
   fillDataDirectory,
+  readLastSettings,
   readStoredState,
   withCurrentRevision,
   writeBackupStatus,
-  writeRulesRecord,
+  writeLastSettings,
 } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { plural } from '@robustmq/stdx/internal/wording';
@@ -26,7 +28,7 @@ import { type BackupShard, type Manifest, successOf } from './manifest.js';
 import { readShard } from './record-file.js';
 import { type RestoredNode, restoreNode } from './restore-node.js';
 import { assertMayRestore } from './separate-cluster.js';
-import { hasAccessRules } from './settings-difference.js';
+import { hasAccessRules, hasPlugins } from './settings-difference.js';
 import { MessageCounter, type MessageCounts } from './shard-kinds.js';
 
 export interface RestoreBackupDeps {
@@ -80,9 +82,7 @@ export async function restoreBackup(
   const finish = async (meta: MetaService) => {
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
     inEffect = await withCurrentRevision(loaded, meta.client).catch(() => loaded); // the broker reports an unusable one
-    // The metadata of an earlier release has no such record, and the settings may come from another node.
-    if (hasAccessRules(settings) && (await readStoredState(meta.client)).current === undefined)
-      await writeRulesRecord(meta.client, { nodeId: config.node_id, record: { hasRules: true } });
+    await recordSettings(meta.client, config.node_id, settings);
     await pauseSessions({ meta: meta.client, sessions }, backup.pause);
     const why = `a possible loss: the restored backup may lack the messages and changes since ${new Date(manifest.createdMs).toISOString()}`;
     const recording = new LossStore(meta.client, clock).recording({ kind: 'metadata', atMs: nowMs, why });
@@ -152,4 +152,22 @@ export function assertBuiltInStores({ meta, storage }: Config): void {
     throw refuse('storage.type is level, but backups require journal: stop the node and copy its data directory');
   if (storage.type !== 'journal')
     throw refuse(`storage.type is ${storage.type}, but backups require journal: use the tools of that storage`);
+}
+
+/**
+ * Prepares the record with which the first start compares its settings. `printed` has those of the backup, which may
+ * come from another node. The claims are left out, because the file may be newer than the backup's users.
+ */
+async function recordSettings(meta: MetaClient, nodeId: number, printed: string): Promise<void> {
+  const last = (await readLastSettings(meta, nodeId))?.record;
+  const isStored = (await readStoredState(meta)).current !== undefined;
+  const record = {
+    hasRules: last?.hasRules === true || (!isStored && hasAccessRules(printed)),
+    revision: last?.revision,
+    limits: last?.limits,
+    hasUnknownFile: !isStored,
+    // Only a record shows whether the plug-ins authorize, and the metadata of 0.14.0 has none.
+    hasUnknownPlugins: last ? last.hasUnknownPlugins : hasPlugins(printed),
+  };
+  await writeLastSettings(meta, { nodeId, record });
 }

@@ -32,6 +32,7 @@ import { decodeLogin, withLoginSettings } from './login-permissions.js';
 import { LoginQueue } from './login-queue.js';
 import { closeLogins, type LoginDeps, type Logins, openLogins } from './logins.js';
 import { registerHttpAuthorizerMetrics } from './metrics.js';
+import { claimsUsedBy } from './mistyped-claims.js';
 import type { UserSource } from './password-authenticator.js';
 import { RevocationTracker } from './revocation-tracker.js';
 import { isThenable } from './safe-callbacks.js';
@@ -280,9 +281,7 @@ export class Access implements Authorizer {
 
   /** Errors: INVALID_OPTION for a mistyped claim in the configured rules, or in the quotas. */
   checkClaims(options: AuthOptions, ofQuotas: Readonly<Record<'before' | 'after', readonly string[]>>): void {
-    const { rules = [], shareRules = [] } = options.acl ?? {};
-    const withClaims = [...rules, ...shareRules].filter((line) => line.includes('${claim.'));
-    const used = [...withClaims.map(parseConfiguredRule).flatMap(claimsIn), ...ofQuotas.after];
+    const used = [...claimsUsedBy(options), ...ofQuotas.after];
     const name = this.mistypedClaim(used, ofQuotas.before, options);
     if (name !== undefined) throw mistypedClaimError(name);
   }

@@ -21,14 +21,14 @@ export interface SettingsReport {
   readonly offline: readonly number[];
   /** For each node, the changed settings that take effect only when it restarts. */
   readonly restarts: readonly (readonly [node: number, settings: readonly string[]])[];
-  /** The settings that this node's last reload has held back, because it was not confirmed. */
-  readonly unconfirmed?: readonly string[];
+  /** The shorter time limits that wait for a confirmation on this node. */
+  readonly heldBack?: readonly string[];
   /** The settings of this node that the stored configuration overrides. */
   readonly ignored: readonly string[];
 }
 
 export function checkSettings(report: SettingsReport): CheckResult {
-  const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored, unconfirmed = [] } = report;
+  const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored, heldBack = [] } = report;
   if (obstacle !== undefined) return { ok: false, reason: obstacle };
   const awaited = describeByNode(restarts, 'for');
   const detail = [
@@ -36,7 +36,8 @@ export function checkSettings(report: SettingsReport): CheckResult {
     missingSupplies,
     describeDifferences(report),
     awaited.length > 0 && `restart ${awaited.join(', and ')}`,
-    unconfirmed.length > 0 && `held back until \`reload --yes\` or a restart: ${unconfirmed.join(', ')}`,
+    heldBack.length > 0 &&
+      `the shorter ${heldBack.join(', ')} is held back, because it deletes messages. To confirm it, run \`reload --yes\`, or set confirm = ["${heldBack[0]}=NEW_VALUE"]`,
     ignored.length > 0 &&
       `the stored configuration overrides this node's own ${ignored.join(', ')}. ${OVERRIDE_ADVICE}`,
   ]

@@ -4,23 +4,11 @@ import { type Config, enabledListeners, isAmong, publicName, RuntimeError } from
 import { ACCESS_SETTINGS, type ClassifiedChange, classifyChanges } from '@robustmq/node-runtime/internal';
 import { ACCESS_KEYS } from '../settings/node-settings.js';
 
-/** The files that the running settings name are still reloaded, so that a revocation never waits. */
-export class AccessChangeRefused extends RuntimeError {
-  constructor(why: string) {
-    super('CONFIG_INVALID', `the logins and access rules cannot change, because ${why}`);
-  }
-}
+export const accessChangeRefused = (why: string): RuntimeError =>
+  new RuntimeError('CONFIG_INVALID', `the logins and access rules cannot change, because ${why}`);
 
 const keyOf = ({ path }: ClassifiedChange): string => path.join('.');
 const namesOf = (changes: readonly ClassifiedChange[]): string[] => changes.map((one) => publicName(keyOf(one)));
-
-/** Returns the changed settings of the two tables that need a confirmation. */
-export const unconfirmedAccess = (before: Config, after: Config): string[] =>
-  namesOf(
-    classifyChanges(before, { config: after }).filter(
-      (one) => isAmong(keyOf(one), ACCESS_KEYS) && (one.row.changesLogin?.(one) || one.row.tightens?.(one)),
-    ),
-  );
 
 /** Refuses new logins or rules that may rely on a listener or a plug-in which is not in effect. */
 export function assertNoRestartAwaited(before: Config, after: Config): void {
@@ -35,7 +23,7 @@ export function assertNoRestartAwaited(before: Config, after: Config): void {
     (one) => isAmong(keyOf(one), ACCESS_SETTINGS) && !one.row.independent?.(one) && hasClients(one),
   );
   if (awaited.length > 0)
-    throw new AccessChangeRefused(
+    throw accessChangeRefused(
       `the edit of ${namesOf(awaited).join(', ')} awaits a restart. Restart this node, or undo that edit`,
     );
 }

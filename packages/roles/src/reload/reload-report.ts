@@ -3,7 +3,9 @@
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { MessageShardControl } from '@robustmq/mqtt-broker/internal';
 import { type CheckResult, type LoadedConfig, overriddenSettings } from '@robustmq/node-runtime';
+import type { Limit } from '@robustmq/node-runtime/internal';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
+import { describeHeldBack } from '../settings/change-check.js';
 import { isError } from '../settings/findings.js';
 import { OVERRIDE_ADVICE, type ReloadPlan } from '../settings/node-settings.js';
 import type { SharedSource } from '../settings/stored-settings.js';
@@ -18,8 +20,8 @@ export interface Reloaded {
   readonly pending: readonly string[];
   /** Changed settings that require a restart. */
   readonly waiting: readonly string[];
-  /** Changed settings that require a confirmation, or a restart. */
-  readonly unconfirmed: readonly string[];
+  /** Shorter time limits that wait for a confirmation. */
+  readonly heldBack: readonly Limit[];
   /** Why files were not reloaded. The rest of the configuration was. */
   readonly failures: readonly string[];
   /** Newly edited settings that the stored file overrides. */
@@ -95,11 +97,11 @@ export function pendingChanges(broker: ChangingBroker | undefined): PendingChang
 }
 
 export function describeReload(
-  { applied, waiting, unconfirmed, failures, ignored }: Omit<Reloaded, 'say' | 'pending'>,
+  { applied, waiting, heldBack, failures, ignored }: Omit<Reloaded, 'say' | 'pending'>,
   files: readonly string[],
   pending: readonly PendingChange[],
 ): string {
-  const isUnchanged = [...pending, ...applied, ...unconfirmed, ...files, ...failures, ...ignored].length === 0;
+  const isUnchanged = [...pending, ...applied, ...files, ...failures, ...ignored].length === 0;
   return [
     failures.length + ignored.length === 0 ? 'configuration reloaded' : 'configuration partly reloaded',
     ...failures,
@@ -109,8 +111,7 @@ export function describeReload(
     applied.length > 0 && `applied: ${applied.join(', ')}`,
     files.length > 0 && `new versions in use: ${files.join(', ')}`,
     waiting.length > 0 && `restart required: ${waiting.join(', ')}`,
-    unconfirmed.length > 0 &&
-      `not applied without a confirmation, because it may delete messages: ${unconfirmed.join(', ')}. Run \`reload --yes\``,
+    heldBack.length > 0 && describeHeldBack(heldBack),
     ...pending.map(({ setting, detail }) => `pending: ${setting}${detail}`),
   ]
     .filter(Boolean)

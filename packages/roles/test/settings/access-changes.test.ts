@@ -22,7 +22,6 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { mockHttp } from '../../../mqtt-broker/test/support/mock-http.js';
-import { AccessChangeRefused } from '../../src/reload/access-change.js';
 import { interimSettings } from '../../src/reload/interim-settings.js';
 import { Reloader } from '../../src/reload/reloader.js';
 import { accessOptions } from '../../src/settings/options/access-options.js';
@@ -218,7 +217,7 @@ async function check(seed: number): Promise<string | undefined> {
       const earlier = connected[index] && (await running.ask(who, connected[index]));
       const promises = {
         'refused without a reason':
-          refusal && (!(refusal instanceof AccessChangeRefused) || (isConfirmed && hasSameListeners)),
+          refusal && (!/awaits a restart|reload --yes/.test(String(refusal)) || (isConfirmed && hasSameListeners)),
         'a new login differs from the file in effect': !isDeepStrictEqual(now[index], expected[index]),
         'an earlier login differs from a new one':
           earlier && !earlier.isClosed && !isDeepStrictEqual(earlier, now[index]),

@@ -508,7 +508,7 @@ it('queues messages for a bridge whose secret it lacks, and runs it once it has 
   const { node } = serving;
   const { bridges } = node.facts.brokerInstance ?? {};
   serving.set = [...SETTINGS, ...ERP];
-  const { config } = (await node.reloader.preview()).loaded;
+  const { config } = (await node.reloader.preview({ isConfirmed: true })).loaded;
   Object.assign(node.settings, { withheldBridges: new Map([['erp', 'its URL is not set']]) });
   await bridges?.apply({ ...config, bridges: { erp: { ...config.bridges['erp'], url: [] } } } as never);
   await publishTo(node);

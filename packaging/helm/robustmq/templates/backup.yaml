@@ -23,8 +23,8 @@ spec:
             - name: backup
               {{- include "robustmq.container" . | nindent 14 }}
               args:
-                - backup
-                - create
+                - backups
+                - add
                 - --config=/etc/robustmq/{{ (last (include "robustmq.sets" . | fromJsonArray)).name }}-0.toml # for meta.peers; any node's file will do
                 - {{ printf "--to=%s" ($backup.s3 | default "/backup/robustmq") | quote }}
                 - --keep={{ int $backup.keep }}

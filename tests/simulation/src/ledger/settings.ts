@@ -68,6 +68,8 @@ export class Settings {
     ]);
     return {
       ...Object.fromEntries(streams),
+      // A broker that was down during a reload reads the lower retention at its start.
+      confirm: this.#streams.map(({ name, retentionMs }) => `streams.${name}.retention=${retentionMs || 7 * DAY_MS}ms`),
       ...(features.has('dead letters') && {
         'queues.limited.max_deliveries': deliveriesMax,
         'queues.limited.retry_delay': `${retryDelayMs}ms`,

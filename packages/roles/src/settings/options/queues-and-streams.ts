@@ -7,11 +7,11 @@ import type { Config } from '@robustmq/node-runtime';
 import { quoteFilter } from '@robustmq/stdx/config-entry';
 import { milliseconds } from '@robustmq/stdx/duration';
 
-const DEAD_LETTER_STREAM: StreamPolicy = {
+export const DEAD_LETTER_STREAM = {
   name: 'refused',
   topicFilter: '$refused/#',
   retentionMs: milliseconds('30d'),
-};
+} as const satisfies StreamPolicy;
 
 const nullIfOff = (value: number | 'off' | undefined) => (value === 'off' ? null : value);
 
