@@ -85,6 +85,20 @@ describe('Access rules', () => {
     expect(await server.restart().then(() => 'started', String)).toMatch(outcome);
   });
 
+  it('of any plug-in are needed after the restore of a backup that has no record, as of 0.14.0', async () => {
+    await using server = await ConfiguredServer.start();
+    const [plugin, backups] = [join(server.directory, 'plugin.cjs'), join(server.directory, 'backups')];
+    writeFileSync(plugin, 'module.exports = () => {};');
+    server.write({ 'mqtt.plugins': [plugin] });
+    await server.restart();
+    await server.node.facts.meta?.transact({ when: [], then: [{ delete: { key: 'settings/had-rules/1' } }] });
+    await server.run(`backups add --to ${backups}`);
+    await using copy = await ConfiguredServer.restoredFrom(backups);
+    await expect(copy.restart()).rejects.toThrow(REFUSAL);
+    copy.write({ 'mqtt.plugins': [plugin] });
+    await copy.restart(); // although this one does not authorize
+  });
+
   it('are needed after the restore of a backup that had some', async () => {
     await using server = await ConfiguredServer.start(RULES);
     const backups = join(server.directory, 'backups');

@@ -127,6 +127,21 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     expect(await root.run(`${SUBSCRIBER} -C 2 -W 60`)).toBe('installed\nupgraded\n');
   }, 300_000);
 
+  it('shortens a retention with `systemctl reload` only once the file confirms it', async () => {
+    await using root = await rootWithSystemd();
+    await root.run(`dpkg --install ${deb}`);
+    await root.run(READY);
+    const example = blocksIn(repositoryRoot, 'docs/configure.md').find(({ text }) => text.startsWith('confirm'));
+    const reloadWith = (text = '') =>
+      root.run(`cp -n ${CONFIG} /tmp/installed.toml; echo '${text}' | cat /tmp/installed.toml - > ${CONFIG}
+        ${fromManual('systemctl reload')}`);
+    const inEffect = () => root.run(`robust-server config export --config ${CONFIG}`);
+    await expect(reloadWith(example?.text.replace(/^confirm.*/, ''))).rejects.toThrow('may delete messages');
+    expect(await inEffect()).not.toContain('retention');
+    await reloadWith(example?.text);
+    expect(await inEffect()).toContain('retention = "3d"');
+  }, 300_000);
+
   it('leaves an existing configuration alone, and stays disabled while another broker has the port', async () => {
     await using root = await rootWithSystemd();
     await root.run(`mkdir /etc/robustmq && echo 'node_id = 7' > ${CONFIG}`);

@@ -104,6 +104,7 @@ it('the backup pod gets a volume unless it writes to S3, and is not selected as 
   expect(backup?.metadata.labels).not.toMatchObject(clients.spec.selector);
   const toS3 = renderChart('backup: { enabled: true, s3: "s3://bucket/mq" }');
   expect(toS3.backupClaim).toBeUndefined();
+  expect(toS3.backup?.spec.containers[0].args.slice(0, 2)).toEqual(['backups', 'add']);
   expect(toS3.backup?.spec.containers[0].args).toEqual(expect.arrayContaining(['--to=s3://bucket/mq', '--keep=7']));
 });
 
