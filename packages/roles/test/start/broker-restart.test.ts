@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { createMetrics, Health, loadConfig, StartupShutdownSequence } from '@robustmq/node-runtime';
 import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
@@ -659,6 +660,32 @@ it('stores which access settings its file has, for the brokers that join after i
   await serving.serve();
   const { digests } = JSON.parse(String((await serving.meta.get(SUPPLIED_KEY))?.value));
   expect(digests).toEqual({ 'mqtt.acl.default': expect.any(String) });
+});
+
+it.each([
+  ['can', /"site", which no login supplies/],
+  ['cannot', /^serves$/],
+])('a claim that the record lacks fails a start only if the record %s be written', async (ability, outcome) => {
+  const serving = new ServingNode(await newDirectory(), [...SETTINGS, `mqtt.acl.rules=allow all \${claim.site}/#`]);
+  const { meta } = serving;
+  await new AccessStore(meta).generatePasswords(['ann'], { claimsOf: () => ({ tenant: 'acme' }) });
+  await meta.put('settings/had-rules/1', Buffer.from(JSON.stringify({ hasRules: true, claims: [] })));
+  const put = meta.put.bind(meta);
+  if (ability === 'cannot')
+    jest
+      .spyOn(meta, 'put')
+      .mockImplementation((key, ...rest) =>
+        key.startsWith('settings/') ? Promise.reject(new Error('the disk is full')) : put(key, ...rest),
+      );
+  expect(await serving.serve().then(() => 'serves', String)).toMatch(outcome);
+});
+
+it('needs the access rules that it has recorded as a broker of a cluster of 0.14.0', async () => {
+  const serving = new ServingNode(await newDirectory(), SETTINGS);
+  const record = { source: 'own', hasFile: true, supplies: [], storesData: true, retention: {}, restartRequired: [] };
+  const value = JSON.stringify({ ...record, digests: { 'mqtt.acl.rules': 'some' } });
+  await serving.meta.put(keyOf('settings', 1), Buffer.from(value));
+  await expect(serving.serve()).rejects.toThrow('Pass their file with --config');
 });
 
 it('keeps the queue of a bridge open when it starts without a file', async () => {
