@@ -27,6 +27,8 @@ export interface NegotiatedConnack {
   /** The client's limits, which apply to outbound messages. */
   readonly receiveMaximum: number;
   readonly topicAliasMaximum: number;
+  /** The highest alias that the client may bind. */
+  readonly inboundAliasMaximum: number;
   /** The MQTT 5 CONNACK properties, except for those that depend on the session. */
   readonly properties: Properties;
 }
@@ -36,6 +38,11 @@ const NONE: Properties = {};
 /** Paho for Python rejects a CONNACK that announces a larger size. */
 const ANNOUNCED_PACKET_BYTES_MAX = 268_435_455;
 const RECEIVE_MAXIMUM_DEFAULT = 65_535; // [MQTT5 §3.1.2.11.3]
+/**
+ * Paho for Java 1.2.5 resends messages with the aliases of its previous connection, and can then never publish again.
+ * It reads the offer as a signed 16-bit number, so it takes this one, and any higher one, for none.
+ */
+const RESUMED_ALIASES_MIN = 32_768;
 
 /** `clientId` is the effective id. If the server assigned it, CONNACK reports it to the client. [MQTT-3.1.3-7] */
 export function negotiateConnack(
@@ -45,7 +52,9 @@ export function negotiateConnack(
   const requested = connect.properties;
   const sessionExpirySeconds = Math.min(requestedExpiry(connect), limits.sessionExpirySecondsMax);
   const keepAliveSeconds = grantedKeepAlive(connect, limits);
+  const inboundAliasMaximum = offeredAliases(connect, limits);
   return {
+    inboundAliasMaximum,
     sessionExpirySeconds,
     keepAliveSeconds,
     receiveMaximum: limits.isPaused ? 0 : (requested?.receiveMaximum ?? RECEIVE_MAXIMUM_DEFAULT),
@@ -63,9 +72,7 @@ export function negotiateConnack(
             ...(limits.maximumQoS === 2 ? {} : { maximumQoS: limits.maximumQoS }), // [MQTT-3.2.2-9]
             ...(connect.clientId === clientId ? {} : { assignedClientIdentifier: clientId }),
             maximumPacketSize: Math.min(limits.packetBytesMax, ANNOUNCED_PACKET_BYTES_MAX),
-            // Paho for Java resumes a session with the aliases of its previous connection, and can then never publish again.
-            // It keeps an earlier offer if the property is absent, so 0 is sent too.
-            topicAliasMaximum: connect.cleanStart ? limits.topicAliasMaximum : 0,
+            topicAliasMaximum: inboundAliasMaximum, // also 0, because Paho keeps an earlier offer if it is absent
           },
   };
 }
@@ -74,6 +81,10 @@ export function negotiateConnack(
 export function requestedExpiry(connect: ConnectPacket): number {
   if (connect.protocolVersion === 5) return connect.properties?.sessionExpiryInterval ?? 0;
   return connect.cleanStart ? 0 : Number.POSITIVE_INFINITY;
+}
+
+function offeredAliases({ cleanStart }: ConnectPacket, { topicAliasMaximum }: ConnackLimits): number {
+  return cleanStart || topicAliasMaximum === 0 ? topicAliasMaximum : Math.max(topicAliasMaximum, RESUMED_ALIASES_MIN);
 }
 
 /** Returns the granted keep-alive. Only MQTT 5 lets the server override the client's value. */

@@ -1,26 +1,37 @@
-import { assert } from '@robustmq/stdx/assert';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPacket } from '../protocol/packets.js';
 
 /** What each connection may use regardless of the node's share: 32 aliases of ordinary topics. */
 const OWN_BYTES = 8 * KiB;
+const TOPIC_LENGTH_MAX = 65_535;
 
-const bytesOf = (topicName: string | undefined): number => (topicName === undefined ? 0 : 2 * topicName.length + 64);
+const bytesOf = (topicLength: number): number => 2 * topicLength + 64;
 const beyondOwn = (bytes: number): number => Math.max(0, bytes - OWN_BYTES);
+
+/** What one connection may use: the largest topic for each configured alias, and for at least 32. */
+export const connectionAliasBytes = (aliases: number): number => Math.max(32, aliases) * bytesOf(TOPIC_LENGTH_MAX);
 
 /** The memory of the aliases of all connections, beyond their own. */
 export interface AliasMemory {
   bytes: number;
   readonly bytesMax: number;
+  readonly connectionBytesMax: number;
 }
 
-/** The inbound topic aliases of one connection (MQTT5 §3.3.2.3.4). They do not outlive it. [MQTT-3.3.2-7] */
+/**
+ * The inbound topic aliases of one connection (MQTT5 §3.3.2.3.4). They do not outlive it. [MQTT-3.3.2-7]
+ *
+ * When memory is short, the least recently used aliases are forgotten, and only using one again closes the connection.
+ * Libraries bind an alias to each new topic, even if they never use it.
+ */
 export class TopicAliases {
   readonly #maximum: number;
   readonly #memory: AliasMemory;
+  /** The least recently used alias is first. */
+  readonly #topicNames = new Map<number, string>();
   #bytes = 0;
-  #topicNames: Map<number, string> | undefined;
+  #hasForgotten = false;
 
   constructor(maximum: number, memory: AliasMemory) {
     this.#maximum = maximum;
@@ -29,19 +40,8 @@ export class TopicAliases {
 
   /** Called when the connection ends. */
   close(): void {
-    this.#topicNames = undefined;
-    this.#resize(0);
-  }
-
-  #resize(bytes: number): void {
-    const growth = beyondOwn(bytes) - beyondOwn(this.#bytes);
-    if (growth > 0 && this.#memory.bytes + growth > this.#memory.bytesMax)
-      throw new MqttError(
-        'QUOTA_EXCEEDED',
-        "the node's memory for topic aliases is full: bind fewer or shorter topics",
-      );
-    this.#memory.bytes += growth;
-    this.#bytes = bytes;
+    this.#topicNames.clear();
+    this.#grow(-this.#bytes);
   }
 
   /**
@@ -56,23 +56,51 @@ export class TopicAliases {
         clause: 'MQTT-3.3.2-9',
       });
     }
-    if (packet.topicName !== '') {
-      this.#topicNames ??= new Map();
-      this.#resize(this.#bytes + bytesOf(packet.topicName) - bytesOf(this.#topicNames.get(alias)));
-      this.#topicNames.set(alias, packet.topicName);
-      assert(this.#topicNames.size <= this.#maximum, 'aliases must not exceed the granted maximum');
-      return packet;
+    const isBinding = packet.topicName !== '';
+    const topicName = isBinding ? packet.topicName : this.#topicNames.get(alias);
+    if (topicName === undefined) throw this.#unknown(alias, packet);
+    this.#bind(alias, topicName);
+    return isBinding ? packet : { ...packet, topicName };
+  }
+
+  #bind(alias: number, topicName: string): void {
+    this.#unbind(alias);
+    this.#topicNames.set(alias, topicName);
+    this.#grow(bytesOf(topicName.length));
+    if (this.#fits) return;
+    this.#hasForgotten = true;
+    for (const oldest of this.#topicNames.keys()) {
+      this.#unbind(oldest);
+      if (this.#fits) return;
     }
-    const topicName = this.#topicNames?.get(alias);
-    if (topicName === undefined) {
-      // Paho for Java 1.2.5 uses aliases whenever they are offered, and resends a message without its topic.
-      const why = packet.dup
-        ? 'of a resent message belongs to an earlier connection; the client must resend it with its topic, or discard it'
-        : 'was used before it was bound to a topic';
-      throw new MqttError('TOPIC_ALIAS_INVALID', `topic alias ${alias} ${why}`, {
-        clause: 'MQTT5 §3.3.2.3.4',
-      });
-    }
-    return { ...packet, topicName };
+  }
+
+  #unbind(alias: number): void {
+    const topicName = this.#topicNames.get(alias);
+    if (topicName === undefined) return;
+    this.#topicNames.delete(alias);
+    this.#grow(-bytesOf(topicName.length));
+  }
+
+  get #fits(): boolean {
+    return this.#bytes <= this.#memory.connectionBytesMax && this.#memory.bytes <= this.#memory.bytesMax;
+  }
+
+  #grow(bytes: number): void {
+    this.#memory.bytes += beyondOwn(this.#bytes + bytes) - beyondOwn(this.#bytes);
+    this.#bytes += bytes;
+  }
+
+  #unknown(alias: number, { dup }: PublishPacket): MqttError {
+    if (this.#hasForgotten)
+      return new MqttError(
+        'QUOTA_EXCEEDED',
+        `topic alias ${alias} is unknown, because the memory for topic aliases was full: bind fewer or shorter topics`,
+      );
+    // Paho for Java 1.2.5 resends a message without its topic.
+    const why = dup
+      ? 'of a resent message belongs to an earlier connection; the client must resend it with its topic, or discard it'
+      : 'was used before it was bound to a topic';
+    return new MqttError('TOPIC_ALIAS_INVALID', `topic alias ${alias} ${why}`, { clause: 'MQTT5 §3.3.2.3.4' });
   }
 }

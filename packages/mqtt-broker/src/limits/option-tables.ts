@@ -197,7 +197,9 @@ export const CONNECTION_OPTIONS = {
   },
   /** Default 32, because each alias keeps a topic name in memory. */
   topicAliasMaximum: {
-    description: 'Maximum number of topic aliases that an MQTT 5 client may bind.',
+    description:
+      'Maximum number of topic aliases that an MQTT 5 client may bind; 0 disables them. A client without Clean ' +
+      'Start may bind at least 32,768.',
     setting: 'mqtt.limits.max_inbound_topic_aliases',
     standard: 32,
     low: 0,

@@ -368,13 +368,39 @@ describe('Topic aliases', () => {
     expect((await stranger.receive('disconnect')).reasonCode).toBe(ReasonCode.topicAliasInvalid);
   });
 
-  it('are not offered to a client that may resend packets, but still accepted from it', async () => {
+  it.each([
+    [0, 0],
+    [10, 32_768],
+    [40_000, 40_000],
+  ])('with a limit of %i, %i are offered without Clean Start', async (topicAliasMaximum, offered) => {
+    await using broker = await start({ limits: { topicAliasMaximum } });
+    const client = await broker.connect({ clientId: 'meter', cleanStart: false });
+    expect(client.connack.properties?.topicAliasMaximum).toBe(offered);
+    client.publish({ topicName: 't', properties: { topicAlias: offered + 1 } });
+    expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.topicAliasInvalid);
+  });
+
+  it('beyond 32 of the largest topics are forgotten, the least recently used first', async () => {
+    await using broker = await start({ engine: { topicBytesMax: 65_535 } });
+    const client = await broker.connect({ clientId: 'meter', cleanStart: false });
+    const use = (topicAlias: number, topicName = '') => client.publish({ topicName, properties: { topicAlias } });
+    for (let alias = 1; alias <= 33; alias++) {
+      use(alias, `${alias}/`.padEnd(65_535, 'x'));
+      use(1);
+    }
+    use(3);
+    await broker.idle();
+    expect(client.isOpen).toBe(true);
+    use(2);
+    expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.quotaExceeded);
+  });
+
+  it('are accepted up to the offer without Clean Start [MQTT-3.3.2-12]', async () => {
     await using broker = await start();
     const client = await broker.connect({ clientId: 'meter', cleanStart: false });
-    expect(client.connack.properties?.topicAliasMaximum).toBe(0); // Paho keeps an earlier offer if it is absent
     await client.subscribe('t');
     for (const topicName of ['t', '']) {
-      client.publish({ topicName, payload: `to "${topicName}"`, properties: { topicAlias: 8 } });
+      client.publish({ topicName, payload: `to "${topicName}"`, properties: { topicAlias: 32_768 } });
       expect(String((await client.receive('publish')).payload)).toBe(`to "${topicName}"`);
     }
   });

@@ -209,11 +209,12 @@ describe('The live topic tree', () => {
   });
 });
 
-it('refuses large topic aliases beyond their share, until a connection that has some ends', async () => {
+it('forgets large topic aliases beyond their share, until a connection that has some ends', async () => {
   await using broker = await installation()(2 * MiB); // a share of 128 KiB
   const bind = async (characters: number) => {
     const client = await broker.connect();
-    client.publish({ topicName: 'x'.repeat(characters), payload: '', properties: { topicAlias: 1 } });
+    for (const topicName of ['x'.repeat(characters), ''])
+      client.publish({ topicName, payload: '', properties: { topicAlias: 1 } });
     await broker.idle();
     return client;
   };
