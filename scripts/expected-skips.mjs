@@ -17,6 +17,8 @@ const UNMET_REQUIREMENTS = {
 const EXPECTED = [
   // Skipped only in the run beside peers.
   /\[alone: /,
+  // The short tests run on the default Node, and the stage `node-versions` runs these on the others.
+  /\[needs Node /,
   ...Object.entries(UNMET_REQUIREMENTS).map(
     ([driver, requirements]) => new RegExp(`shard storage on ${driver} .* \\[needs (${requirements.join('|')})\\]$`),
   ),

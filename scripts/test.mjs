@@ -159,9 +159,9 @@ async function runBesidePeers() {
   return runJest('peers', { batched }, { config: PEERS_CONFIG, workers: STAGES.packages.workers, filesPerBatch: 15 });
 }
 
-/** This transport uses internals of Node. `short` covers the default version. */
+/** These transports depend on the version of Node. `short` covers the default version. */
 async function runOnEachNode() {
-  const files = allTestsOf('short').filter((path) => path.includes('libuv-tcp-transport'));
+  const files = allTestsOf('short').filter((path) => /libuv-tcp-transport|application-transports/.test(path));
   const passes = [];
   for (const major of [22, 24, 26]) {
     const node = installedNode(major);

@@ -1,7 +1,7 @@
 // Clients on transports of the embedding application: its web server, its sockets, and in-memory streams.
 
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, request } from 'node:http';
 import { createServer as createTcpServer, type Server } from 'node:net';
 import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -56,6 +56,24 @@ describe('attachWebSocket()', () => {
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
   });
+
+  ('shouldUpgradeCallback' in createServer() ? it : it.skip)(
+    'leaves a request that offers h2c to the application [needs Node 22.21]',
+    async () => {
+      await using server = createServer((_request, response) => response.end('a page'));
+      broker.attachWebSocket(server);
+      const port = await portOf(server);
+      const post = async () => {
+        const headers = { connection: 'Upgrade, close', upgrade: 'h2c' };
+        const [response] = await once(request({ port, host: '127.0.0.1', method: 'POST', headers }).end(), 'response');
+        return text(response);
+      };
+      expect(await post()).toBe('a page');
+      await (await mqtt.connectAsync(`ws://127.0.0.1:${port}/mqtt`, once0)).endAsync();
+      server.on('upgrade', (_request, socket) => socket.end('HTTP/1.1 200 OK\r\n\r\nits listener'));
+      expect(await post()).toBe('its listener');
+    },
+  );
 
   it('lets another listener refuse its clients, unless it is exclusive', async () => {
     await using server = createServer();

@@ -62,13 +62,13 @@ export function attachTo(
       'attachWebSocket() takes a server of node:http or node:https: app.server in Fastify, or the result of app.listen() in Express',
     );
   const asked = withoutSlash(path);
-  const paths = taken.get(server) ?? new Set();
+  const paths = attachedPaths(server);
   if (paths.has(asked))
     throw new MqttError(
       'INVALID_OPTION',
       `a broker is attached to ${path} of this server: close it first, or choose another path`,
     );
-  taken.set(server, paths.add(asked));
+  paths.add(asked);
   const { refusals, clock } = deps;
   const upgrade = { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock };
   const take = upgradesTo(deps.accept, upgrade);
@@ -91,6 +91,28 @@ export function attachTo(
     server.off('upgrade', onUpgrade);
     paths.delete(asked);
   };
+}
+
+/**
+ * Once a server has an `upgrade` listener, Node passes it every request that offers an upgrade, such as the `h2c` of
+ * Java's HttpClient. So the first call leaves other protocols to the application's routes, unless it listens too. That
+ * needs Node 22.21 or 24.9.
+ */
+function attachedPaths(server: WebServer): Set<string> {
+  const known = taken.get(server);
+  if (known !== undefined) return known;
+  const paths = new Set<string>();
+  taken.set(server, paths);
+  const shouldUpgrade: unknown = Reflect.get(server, 'shouldUpgradeCallback');
+  if (typeof shouldUpgrade === 'function')
+    Reflect.set(server, 'shouldUpgradeCallback', (request: IncomingMessage): unknown => {
+      const isForApplication =
+        paths.size > 0 &&
+        server.listenerCount('upgrade') === paths.size &&
+        request.headers.upgrade?.toLowerCase() !== 'websocket';
+      return !isForApplication && shouldUpgrade.call(server, request);
+    });
+  return paths;
 }
 
 /**
