@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { newAuthority } from '../../../packages/node-runtime/test/test-ca.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 import { canMount, mountSmall, unmount } from '../src/small-disk.js';
 
@@ -114,6 +115,25 @@ describe('in node:cluster', () => {
     );
     const warned = lines.map((line) => Number(/shares 127.0.0.1:(\d+) .*createClusterBroker/.exec(line)?.[1]));
     expect(warned).toEqual([tcp, web].sort());
+  });
+
+  it('only one worker of an embedded cluster gets a QUIC port', async () => {
+    const peers = { 1: `127.0.0.1:${await freePort()}`, 2: `127.0.0.1:${await freePort()}` };
+    const { cert, key } = await (await newAuthority('clients')).issue('broker');
+    const listener = {
+      kind: 'quic',
+      host: '127.0.0.1',
+      port: await freePort(),
+      tls: { certificates: [{ cert, key }] },
+    };
+    const lines = await runWorkers(
+      2,
+      `import { createClusterBroker } from ${built('cluster')};
+      await createClusterBroker({ nodeId: id, peers: ${JSON.stringify(peers)}, secret: 'a secret of the test',
+        directory: 'data' + id, listeners: [${JSON.stringify(listener)}], logger: {} })
+        .then(() => console.log('listens'), ({ code }) => console.log(code));`,
+    );
+    expect(lines).toEqual(['ADDRESS_IN_USE', 'listens']);
   });
 
   it('an embedded cluster forms, and shares its MQTT port without a warning', async () => {

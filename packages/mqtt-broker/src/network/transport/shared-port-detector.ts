@@ -36,11 +36,11 @@ export class SharedPortDetector {
     this.#isLoneWorker = cluster.isWorker && !hasPeers;
   }
 
-  /** Errors: ADDRESS_IN_USE if a broker without peers shares a QUIC port. */
+  /** Errors: ADDRESS_IN_USE if the port is shared, because the packets of a connection could reach any worker. */
   async checkQuic(listener: Listener): Promise<void> {
     if (!cluster.isWorker) return;
     const sharing = await this.#claim('udp', listener);
-    if (sharing === 'shares' && this.#isLoneWorker) throw bindError(listener, { code: 'EADDRINUSE' });
+    if (sharing === 'shares') throw bindError(listener, { code: 'EADDRINUSE' });
     this.#warn('udp', listener, sharing);
   }
 
