@@ -265,6 +265,20 @@ it.each(['refused', 'closed'] as const)(
   },
 );
 
+it.each([
+  { shards: '/messages', retain: false },
+  { shards: '/retained', retain: true },
+])('publish() rejects if the storage is closed before the outcome in $shards is known', async ({ shards, retain }) => {
+  await start();
+  await subscriber('seen');
+  Object.assign(storage, { shards, trouble: 'stored, answer lost', reads: 'closed' });
+  const outcomes: unknown[] = [];
+  for (const payload of ['lost', 'behind it'])
+    void broker.broker.publish({ topicName: 't', payload, qos: 1, retain }).catch(({ next }) => outcomes.push(next));
+  await broker.idle();
+  expect(outcomes).toEqual(['unknown', 'unknown']);
+});
+
 describe('A packet sent after a message that turns out not to be stored', () => {
   it.each(versions)('is not stored before it: MQTT %s', async (version) => {
     await start();

@@ -32,7 +32,7 @@ export type SearchOutcome =
    */
   | { readonly kind: 'absent'; readonly before?: Offset }
   /** The shard could not be read, temporarily or permanently. */
-  | { readonly kind: 'unread'; readonly next: 'later' | 'never' };
+  | { readonly kind: 'unread'; readonly next: 'later' | 'never'; readonly isClosed?: boolean };
 
 export interface SearchedStorage {
   readonly storage: ShardStorage;
@@ -70,9 +70,9 @@ export async function findBatch(
   } catch (thrown) {
     const error = lastFailureOf(thrown);
     // A shutdown that runs out of time closes the storage, which the next startup can still read.
-    const isUnavailable =
-      error instanceof StorageError &&
-      (error.next === 'later' || error.next === 'elsewhere' || error.code === 'CLOSED');
+    if (error instanceof StorageError && error.code === 'CLOSED')
+      return { kind: 'unread', next: 'later', isClosed: true };
+    const isUnavailable = error instanceof StorageError && (error.next === 'later' || error.next === 'elsewhere');
     return { kind: 'unread', next: isUnavailable || isResponseLost(error) ? 'later' : 'never' };
   }
 }

@@ -38,6 +38,7 @@ export interface ShardMirror<C> {
   onFailed(change: C, error: unknown): void;
   /** See ShardAppenderHandler. */
   onOverdue?(change: C): void;
+  onUnresolvable?(change: C, error: unknown): void;
 }
 
 export interface CompactedShardCacheDeps extends ShardTailerDeps {
@@ -96,6 +97,7 @@ export class CompactedShardCache<C> {
       onReleased: () => {}, // no record-less publications here
       onFailed: ({ change }: Own<C>, error: unknown) => mirror.onFailed(change, error),
       onOverdue: ({ change }: Own<C>) => mirror.onOverdue?.(change),
+      onUnresolvable: ({ change }: Own<C>, error: unknown) => mirror.onUnresolvable?.(change, error),
     };
     const fence = { key: options.unusedKey, payload: Buffer.alloc(0) };
     const { storage, clock, newBacklog } = deps;

@@ -78,9 +78,15 @@ interface PendingWrite extends Change {
   readonly reject: (error: unknown) => void;
   /** The promise that `resolve` and `reject` settle. */
   readonly done: Promise<void>;
-  readonly onOverdue: (() => void) | undefined;
+  readonly observer: WriteObserver | undefined;
   /** Whether the trie already has the change, so that it is not counted as pending. */
   readonly isDeferred?: boolean;
+}
+
+/** See ShardAppenderHandler. */
+interface WriteObserver {
+  onOverdue(): void;
+  onUnresolvable(error: unknown): void;
 }
 
 /** The pending writes of one topic. */
@@ -173,7 +179,8 @@ export class RetainedStore {
           resolve();
         },
         onFailed: (write, error) => (write.isDeferred ? write.reject(error) : this.#onFailed(write, error)),
-        onOverdue: ({ onOverdue }) => onOverdue?.(),
+        onOverdue: ({ observer }) => observer?.onOverdue(),
+        onUnresolvable: ({ observer }, error) => observer?.onUnresolvable(error),
       },
     });
     this.#deferred = new DeferredChanges(clock, (change) => {
@@ -330,10 +337,9 @@ export class RetainedStore {
 
   /**
    * Resolves when the message is stored, or when the topic's message is removed if the payload is empty. [MQTT-3.3.1-6]
-   * For `onOverdue`, see ShardAppenderHandler.
    */
-  store(message: Message, onOverdue?: () => void): Promise<void> {
-    return this.#write(this.#changeBy(message), onOverdue);
+  store(message: Message, observer?: WriteObserver): Promise<void> {
+    return this.#write(this.#changeBy(message), observer);
   }
 
   /** Returns the error with which storage would reject a message now for lack of space. Writes nothing. */
@@ -679,10 +685,10 @@ export class RetainedStore {
   }
 
   /** Resolves when the change is stored, or a later change of the topic has superseded it. */
-  #write(change: Change, onOverdue?: () => void): Promise<void> {
+  #write(change: Change, observer?: WriteObserver): Promise<void> {
     const { topicName } = change;
     this.#flushDeferred(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
-    const write = pendingWriteOf(change, onOverdue);
+    const write = pendingWriteOf(change, observer);
     this.#retransmissions.delete(topicName);
     this.#tombstones.forget(topicName); // the tombstone would also delete this change
     const writes = this.#writesByTopic.get(topicName);
@@ -781,12 +787,12 @@ function recordOf({ topicName, publishedAtMs, retained, origin }: Change): Keyed
   return removalRecord({ topicName, removedAtMs: publishedAtMs, origin });
 }
 
-function pendingWriteOf(change: Change, onOverdue: PendingWrite['onOverdue']): PendingWrite {
+function pendingWriteOf(change: Change, observer: WriteObserver | undefined): PendingWrite {
   let settle!: Pick<PendingWrite, 'resolve' | 'reject'>; // assigned synchronously below
   const done = new Promise<void>((resolve, reject) => {
     settle = { resolve, reject };
   });
-  return { ...change, ...settle, done, onOverdue };
+  return { ...change, ...settle, done, observer };
 }
 
 /** Returns the memory that a retained message and its topic use, in bytes. */
