@@ -51,10 +51,10 @@ function runScript(name, args) {
 
 function requireNode() {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  if (major > 20 || (major === 20 && minor >= 19)) return;
+  if (major > 22 || (major === 22 && minor >= 3) || (major === 20 && minor >= 19)) return;
   fail(
     69,
-    `RobustMQ needs Node.js 20.19 or newer, this is ${process.version}: install a newer one from https://nodejs.org`,
+    `RobustMQ needs Node.js 20.19, or 22.3 or newer, this is ${process.version}: install a newer one from https://nodejs.org`,
   );
 }
 

@@ -7,8 +7,14 @@
 // The cache file has a u32 (big-endian), a line with the commands that the bytecode covers, and the bytecode. The u32 is
 // the CRC-32 of the bundle and of the rest of the file: V8 checks only the length of the source, and crashes on damage.
 
+if (process.getBuiltinModule === undefined) {
+  console.error(`__APP__: Node.js 20.19, or 22.3 or newer, is needed, and this is ${process.version}: install Node 24`);
+  process.exit(69);
+}
+
 // An import would evaluate the getters of these modules, which load others.
-const { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } = process.getBuiltinModule('node:fs');
+const { closeSync, fstatSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } =
+  process.getBuiltinModule('node:fs');
 const { createRequire } = process.getBuiltinModule('node:module');
 const { dirname, join } = process.getBuiltinModule('node:path');
 const { getRawAsset, isSea } = process.getBuiltinModule('node:sea');
@@ -54,16 +60,24 @@ function compile(bundle, url, cachedData) {
   return new Script(`${head}${lineBreaks}${bundle.toString('latin1', start)}})`, { filename: url.href, cachedData });
 }
 
-/** Returns undefined if the file is missing, damaged, or from another bundle. */
+/**
+ * Returns undefined if the file is missing, damaged, or from another bundle. The same goes for a file of another
+ * account, because V8 runs cached code without authenticating it.
+ */
 function readCache(file, bundleCrc) {
+  let descriptor;
   try {
-    const bytes = readFileSync(file);
+    descriptor = openSync(file);
+    if (process.geteuid && fstatSync(descriptor).uid !== process.geteuid()) return undefined;
+    const bytes = readFileSync(descriptor);
     const content = bytes.subarray(CHECKSUM_BYTES);
     if (bytes.readUInt32BE() !== crc32(content, bundleCrc)) return undefined;
     const end = content.indexOf('\n');
     return { commands: JSON.parse(content.toString('utf8', 0, end)), bytecode: content.subarray(end + 1) };
   } catch {
     return undefined;
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 

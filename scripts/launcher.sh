@@ -31,7 +31,9 @@ export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-__THREADS__}"
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-__MMAP_THRESHOLD__}"
 compiled=${HOME:-}/__COMPILE_CACHE__
 is_small() { [ "${1:-0}" -lt __COMPILE_CACHE_KIB__ ]; }
-if [ -z "${NODE_COMPILE_CACHE:-}" ] && [ -n "${HOME:-}" ] && [ -O "$HOME" ] && [ -w "$HOME" ]; then
+# Node runs the cached code of whoever can write there.
+is_private() { [ -O "$1" ] && [ -w "$1" ] && case $(ls -ndL "$1") in d????-??-*) ;; *) false ;; esac; }
+if [ -z "${NODE_COMPILE_CACHE:-}" ] && is_private "${HOME:-}"; then
   is_small $(du -sk "$compiled" 2>/dev/null) || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
   export NODE_COMPILE_CACHE="$compiled"
 fi

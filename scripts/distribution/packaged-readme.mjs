@@ -22,7 +22,7 @@ export function adaptPages(folder, { platform, withNode }) {
 function packagedReadme(readme, { platform, withNode }) {
   const inArchive = platform?.startsWith('win32') ? 'bin\\robust-server' : 'bin/robust-server';
   const program = platform === undefined ? 'npx robust-server' : inArchive;
-  const needs = withNode ? 'includes Node' : 'needs only Node 20.19 or later';
+  const needs = withNode ? 'includes Node' : 'needs only Node 20.19, or 22.3 or later';
   const place = platform === undefined ? 'In the project that has installed it' : 'In this directory';
   const replacements = [
     [

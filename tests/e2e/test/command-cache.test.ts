@@ -1,7 +1,7 @@
 // The bytecode cache of the commands.
 
 import { execFile } from 'node:child_process';
-import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, chown, cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -108,6 +108,43 @@ describe('the bytecode of the commands', () => {
       await writeFile(cache, 'a file instead of a directory');
       expect(await run('version')).toMatchObject(SUCCESS);
       expect(await cacheFiles()).toEqual([]);
+    },
+    TIMEOUT_MS,
+  );
+
+  (process.getuid?.() === 0 ? it : it.skip)(
+    'is not read from a file of another account',
+    async () => {
+      await run('version');
+      await chown((await cacheFile()).path, 65_534, 65_534);
+      expect(await run('version')).toMatchObject(SUCCESS);
+      expect((await stat((await cacheFile()).path)).uid).toBe(0);
+    },
+    TIMEOUT_MS,
+  );
+
+  it.each([
+    [0o755, ['.cache']],
+    [0o775, []],
+    [0o1757, []],
+  ])(
+    'is kept only in a home to which nobody else may write: %i',
+    async (mode, entries) => {
+      await chmod(home, mode);
+      expect(await run('version', { env: { NODE_COMPILE_CACHE: '', HOME: home } })).toMatchObject(SUCCESS);
+      expect(await readdir(home)).toEqual(entries);
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'names the versions of Node that can load it',
+    async () => {
+      await writeFile(join(home, 'node-22.2.cjs'), 'delete process.getBuiltinModule;');
+      expect(await run('version', { env: { NODE_OPTIONS: '--require ./node-22.2.cjs' } })).toMatchObject({
+        code: 69,
+        stderr: expect.stringContaining('22.3 or newer'),
+      });
     },
     TIMEOUT_MS,
   );
