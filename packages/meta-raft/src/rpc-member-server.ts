@@ -95,7 +95,7 @@ async function listen(
     throw new MetaError('ADDRESS_IN_USE', message, { cause });
   }
   acceptBulkTransfers(server, clock);
-  const destroySockets = trackAcceptedSockets(host, Number(port));
+  const destroySockets = trackAcceptedSockets(host, Number(port)).close;
   return {
     mount: (definition, implementation) => router.mount(definition, implementation),
     close: async () => {

@@ -11,6 +11,7 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  getFips,
   type KeyObject,
   randomBytes,
   scrypt,
@@ -36,6 +37,10 @@ const SCRYPT = { N: 2 ** 15, r: 8, p: 1, maxmem: 2 ** 26 } as const;
 export const SECRET_LENGTH_MIN = 16;
 /** The sample of the manual, from which anyone could derive the certificates. */
 export const SAMPLE_SECRET = 'replace-this-with-a-long-random-text';
+
+/** OpenSSL's FIPS provider has no scrypt, and nodes cannot agree on another function. */
+export const whyNotDerivable = (): string | undefined =>
+  getFips() ? 'certificates cannot be derived from the secret, because OpenSSL is in FIPS mode' : undefined;
 
 /** A process may create many clients, and a derivation is slow by design. */
 let lastDerived: { readonly inputs: string; readonly pem: Promise<Pem> } | undefined;

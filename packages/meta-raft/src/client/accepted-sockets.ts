@@ -3,13 +3,20 @@ import { isIPv4, type Socket } from 'node:net';
 
 const accepts = channel('net.server.socket');
 
+/** @internal */
+export interface AcceptedSockets {
+  readonly destroy: () => void;
+  /** Destroys them, and ends the tracking. */
+  readonly close: () => void;
+}
+
 /**
- * Tracks the sockets that a gRPC server accepts, and returns a function that destroys them. grpc-js does not expose
- * them, and only half-closes them at shutdown, so a stalled peer would keep this process alive.
+ * Tracks the sockets that a gRPC server accepts. grpc-js does not expose them, and only half-closes them at shutdown,
+ * so a stalled peer would keep this process alive.
  *
  * @internal
  */
-export function trackAcceptedSockets(host: string, port: number): () => void {
+export function trackAcceptedSockets(host: string, port: number): AcceptedSockets {
   const sockets = new Set<Socket>();
   const isAnyHost = !isIPv4(host); // a name or an IPv6 address has several spellings
   const onSocket = (message: unknown): void => {
@@ -20,8 +27,12 @@ export function trackAcceptedSockets(host: string, port: number): () => void {
     socket.once('close', () => sockets.delete(socket));
   };
   accepts.subscribe(onSocket);
-  return () => {
-    accepts.unsubscribe(onSocket);
+  const destroy = (): void => {
     for (const socket of sockets) socket.destroy();
   };
+  const close = (): void => {
+    accepts.unsubscribe(onSocket);
+    destroy();
+  };
+  return { destroy, close };
 }

@@ -4,7 +4,7 @@
 // warns about them, and Node 26 and later refuse to connect. For an IP address we therefore open the TLS connection
 // ourselves, send no server name, and verify the certificate against the address.
 
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect, createSecureContext, type SecureContext } from 'node:tls';
 import { CallCredentials, ChannelCredentials, experimental } from '@grpc/grpc-js';
 import { check } from '../errors.js';
@@ -31,10 +31,10 @@ export function tlsCredentials(files: TlsFiles): ChannelCredentials {
 /** Creates credentials that call `context` for each new connection. @internal */
 export function renewableTlsCredentials(
   context: () => SecureContext,
-  { checksHostName }: { readonly checksHostName: boolean },
+  { checksHostName, onSocket }: { readonly checksHostName: boolean; readonly onSocket: (socket: Socket) => void },
 ): ChannelCredentials {
   const anyName = checksHostName ? {} : { checkServerIdentity: () => undefined };
-  return new TlsCredentials(() => ({ secureContext: context(), ...anyName }), undefined);
+  return new TlsCredentials(() => ({ secureContext: context(), ...anyName }), undefined, onSocket);
 }
 
 /** Creates credentials whose connections wait for the derivation. Whoever has the secret could sign any host name. */
@@ -47,11 +47,13 @@ type OptionsSource = () => ConnectionOptions | Promise<ConnectionOptions>;
 class TlsCredentials extends ChannelCredentials {
   readonly #options: OptionsSource;
   readonly #toNames: ChannelCredentials | undefined;
+  readonly #onSocket: ((socket: Socket) => void) | undefined;
 
-  constructor(options: OptionsSource, toNames: ChannelCredentials | undefined) {
+  constructor(options: OptionsSource, toNames: ChannelCredentials | undefined, onSocket?: (socket: Socket) => void) {
     super();
     this.#options = options;
     this.#toNames = toNames;
+    this.#onSocket = onSocket;
   }
 
   override _isSecure(): boolean {
@@ -69,7 +71,10 @@ class TlsCredentials extends ChannelCredentials {
     const servername = isIP(host) === 0 ? host.replace(/\.$/, '') : '';
     if (servername !== '' && this.#toNames) return this.#toNames._createSecureConnector(target, options, ofCalls);
     return {
-      connect: async (socket) => await connectSecurely({ ...(await this.#options()), socket, host, servername }),
+      connect: async (socket) => {
+        this.#onSocket?.(socket);
+        return await connectSecurely({ ...(await this.#options()), socket, host, servername });
+      },
       waitForReady: async () => void (await this.#options()), // grpc-js opens the socket afterwards
       getCallCredentials: () => ofCalls ?? CallCredentials.createEmpty(),
       destroy: () => {},

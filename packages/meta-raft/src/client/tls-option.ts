@@ -2,7 +2,13 @@
 
 import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { deriveCertificates, type Pem, SAMPLE_SECRET, SECRET_LENGTH_MIN } from '@robustmq/stdx/derived-certificates';
+import {
+  deriveCertificates,
+  type Pem,
+  SAMPLE_SECRET,
+  SECRET_LENGTH_MIN,
+  whyNotDerivable,
+} from '@robustmq/stdx/derived-certificates';
 import { readTlsFilesSync } from '@robustmq/stdx/tls-files';
 import { DEFAULT_CLUSTER_NAME } from '../driver/node-identity-codec.js';
 import { MetaError } from '../errors.js';
@@ -44,6 +50,8 @@ export function resolveTls(
       throw invalid(
         `tls: 'from-secret' needs a secret of at least ${SECRET_LENGTH_MIN} characters, other than the sample of the manual. Generate one: openssl rand -hex 32`,
       );
+    const obstacle = whyNotDerivable();
+    if (obstacle !== undefined) throw invalid(`${obstacle}. Set tls to the paths { ca, cert, key }`);
     const certificates = deriveCertificates(clusterName, [secret]);
     return { credentials: derivedTlsCredentials(certificates), certificates };
   }

@@ -14,11 +14,11 @@
 //
 //   imported$digest$salting$salt$key          salt and key in base64; the salt may be empty
 
-import { createHash, pbkdf2, pbkdf2Sync, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { createHash, getFips, pbkdf2, pbkdf2Sync, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
-import { check } from '../protocol/errors.js';
+import { check, MqttError } from '../protocol/errors.js';
 import { argon2id } from './argon2id.js';
 import { newPasswords } from './password-hash-queue.js';
 
@@ -94,6 +94,11 @@ export const secretBytes = (text: string): Buffer => Buffer.alloc(Buffer.byteLen
 /** Returns the hash of a password, for `auth.users`. Default `salt`: 16 random bytes. Errors: INVALID_ARGUMENT. */
 export async function hashPassword(password: string, salt: Buffer = randomBytes(16)): Promise<string> {
   const bytes = typeof password === 'string' ? secretBytes(password) : check.bytes('password', password);
+  if (getFips())
+    throw new MqttError(
+      'INVALID_ARGUMENT',
+      'a chosen password cannot be hashed, because OpenSSL has no scrypt in FIPS mode. Use a generated password, a token or a certificate',
+    );
   const hash: PasswordHash = { kind: 'scrypt', ...COST, salt: check.bytes('salt', salt), key: Buffer.alloc(KEY_BYTES) };
   return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(bytes, hash)) });
 }

@@ -93,6 +93,11 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     this.#tls = tls;
   }
 
+  /** @internal */
+  closeConnections(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
   onTransport(accept: (transport: ClientTransport) => void): void {
     this.#accept = accept;
   }
@@ -121,9 +126,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   /** Stops listening, and closes the connections. Close the broker first. Errors: none. */
   async close(): Promise<void> {
     const isClosed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    const timer = this.#clock.setTimer(CLOSE_MS_MAX, () => {
-      for (const socket of this.#sockets) socket.destroy();
-    });
+    const timer = this.#clock.setTimer(CLOSE_MS_MAX, () => this.closeConnections());
     await Promise.all([
       isClosed,
       ...Array.from(this.#sockets, (socket) => new Promise((resolve) => socket.once('close', resolve))),
