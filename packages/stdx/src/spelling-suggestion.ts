@@ -38,11 +38,14 @@ const spellingOf = (name: string): string =>
 export const foldName = (name: string): string => name.toLowerCase().replace(/[^a-z\d\P{ASCII}]/gu, '_');
 
 /**
- * Returns the relative edit distance of two keys. It also compares only their last components, with a penalty, and uses
- * the smaller result.
+ * Returns the relative edit distance of two keys. The tables that they share do not count, or any two short names in
+ * a long table would be near. It also compares only their last components, with a penalty, and uses the smaller result.
  */
 function differenceOf(unknown: string, candidate: string): number {
-  const whole = editDistance(unknown, candidate) / unknown.length;
+  let shared = unknown.lastIndexOf('.') + 1;
+  while (shared > 0 && !candidate.startsWith(unknown.slice(0, shared)))
+    shared = unknown.slice(0, shared - 1).lastIndexOf('.') + 1;
+  const whole = editDistance(unknown, candidate) / (unknown.length - shared);
   const ofUnknown = unknown.slice(unknown.lastIndexOf('.') + 1);
   const ofCandidate = candidate.slice(candidate.lastIndexOf('.') + 1);
   return Math.min(whole, editDistance(ofUnknown, ofCandidate) / ofUnknown.length + 0.1);
