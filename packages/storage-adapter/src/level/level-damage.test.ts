@@ -291,7 +291,7 @@ describe('salvage()', () => {
     expect(await storage.readByKey('s', { key: 'm0' })).toMatchObject({ offset: 0 });
   });
 
-  it('never shows the records of a shard whose name is lost in another shard', async () => {
+  it('keeps a shard whose name is lost under its number, and never in another shard', async () => {
     await store(labels(3));
     const database = await openDatabase();
     await database.write(
@@ -303,6 +303,10 @@ describe('salvage()', () => {
     directory = join(root, 'target');
     await using storage = await LevelShardStorage.open({ directory });
     expect(await storage.readByKey(await storage.createShard('s'), { key: 'm1' })).toBeUndefined();
+    const [kept] = await storage.listShards('salvaged/');
+    expect(kept).toBe('salvaged/1');
+    const { records } = await storage.read('salvaged/1', { from: 0 });
+    expect(records.map(({ key }) => key)).toEqual(labels(3));
   });
 
   it('refuses a target that exists, and a database that is open', async () => {

@@ -23,7 +23,6 @@ import {
   storageErrorOf,
 } from './level-database.js';
 import {
-  deletingKey,
   groupKey,
   headKey,
   INDEX_RANGES,
@@ -34,13 +33,22 @@ import {
   newestKey,
   offsetOfRecordKey,
   recordRange,
+  shardKey,
   shardOfGroupKey,
   shardOfNumberedKey,
   tagKey,
 } from './level-keys.js';
 import { resolveLevelStorageOptions } from './level-options.js';
 import type { LevelShard } from './level-shard-state.js';
-import { decodeOffset, decodeRecord, encodeHead, encodeNewest, encodeNumber, encodeOffset } from './level-values.js';
+import {
+  decodeOffset,
+  decodeRecord,
+  encodeHead,
+  encodeNewest,
+  encodeNumber,
+  encodeOffset,
+  encodeShard,
+} from './level-values.js';
 
 export interface LevelSalvageOptions {
   /** The directory of the damaged database. */
@@ -52,7 +60,7 @@ export interface LevelSalvageOptions {
 export interface LevelSalvageResult {
   /** The size of the damaged parts that were left out. A missing file is not counted. */
   readonly damagedBytes: number;
-  /** The number of shards that were left out because their name and configuration were in a damaged part. */
+  /** The number of shards whose name and configuration were in a damaged part. Each is kept as `salvaged/NUMBER`. */
   readonly lostShards: number;
 }
 
@@ -107,6 +115,7 @@ async function build(
 
 /** Returns the number of shards that have records but no name. */
 async function restoreInvariants(database: LevelDatabase): Promise<number> {
+  const lostShards = await nameLostShards(database);
   const catalogue = new LevelCatalogue(database);
   await catalogue.load();
   const committed = new Map<string, number>();
@@ -115,17 +124,23 @@ async function restoreInvariants(database: LevelDatabase): Promise<number> {
       const shard = shardOfGroupKey(key);
       committed.set(shard, Math.max(committed.get(shard) ?? 0, decodeOffset(value)));
     }
-  const known = new Set(catalogue.deleting.keys());
-  for (const shard of catalogue.shards.values()) {
-    known.add(shard.number);
-    await restoreShard(database, shard, committed.get(shard.name) ?? 0);
-  }
+  for (const shard of catalogue.shards.values()) await restoreShard(database, shard, committed.get(shard.name) ?? 0);
+  return lostShards;
+}
+
+/** Their retention is lost too, so they keep every record until someone deletes them. */
+async function nameLostShards(database: LevelDatabase): Promise<number> {
+  const catalogue = new LevelCatalogue(database);
+  await catalogue.load();
+  const known = new Set([...catalogue.deleting.keys(), ...Array.from(catalogue.shards.values(), (one) => one.number)]);
   const nameless = new Set<number>();
   for (const range of [kindRange('H'), kindRange('R'), ...INDEX_RANGES])
     for await (const number of shardsIn(database, range)) if (!known.has(number)) nameless.add(number);
   const next = [...known, ...nameless].reduce((high, number) => Math.max(high, number + 1), catalogue.nextNumber);
-  const deletions = [...nameless].map((number) => put(deletingKey(number), NOTHING));
-  await database.write([put(NEXT_SHARD_KEY, encodeNumber(next)), ...deletions], { sync: true });
+  const names = Array.from(nameless, (number) =>
+    put(shardKey(`salvaged/${number}`), encodeShard({ number, config: { cleanup: 'keep' } })),
+  );
+  await database.write([put(NEXT_SHARD_KEY, encodeNumber(next)), ...names], { sync: true });
   return nameless.size;
 }
 
