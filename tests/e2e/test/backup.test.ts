@@ -11,8 +11,9 @@ import type { MqttClient } from 'mqtt';
 import { skipAloud } from '../../../packages/storage-adapter/test/servers.js';
 import { BackupLoad, expectRestored } from '../src/backup-load.js';
 import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
+import { until } from '../src/eventually.js';
 import { commandsIn, Reader, type Typed } from '../src/manual.js';
-import { freePort, PRECOMPILED, repositoryRoot } from '../src/server-process.js';
+import { freePort, PRECOMPILED, repositoryRoot, runCommand, ServerProcess } from '../src/server-process.js';
 import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
 
 const PAGE = 'docs/backup.md';
@@ -290,6 +291,45 @@ it(
     await restored.poll('robust-server status', '3 replicas on disk');
     await restored.stop();
     await expectRestored(added[0]?.url ?? '', acknowledged);
+  },
+  TIMEOUT_MS,
+);
+
+it(
+  'completes across a restart of a server that generates its secret',
+  async () => {
+    const [dataPath, paused, preload] = [
+      join(directory, 'data'),
+      join(directory, 'paused'),
+      join(directory, 'pause.cjs'),
+    ];
+    const set = {
+      'grpc.bind': `127.0.0.1:${ports[0]?.grpc}`,
+      'mqtt.listeners.tcp.bind': `127.0.0.1:${ports[0]?.mqtt}`,
+    };
+    const start = async () => {
+      const server = new ServerProcess({ dataPath, set });
+      cleanups.push(() => server.end('SIGKILL'));
+      await server.ready();
+      return server;
+    };
+    const first = await start();
+    const device = await connect(`mqtt://127.0.0.1:${ports[0]?.mqtt}`, { reconnectPeriod: 0 });
+    await device.publishAsync('state', 'on', { qos: 1, retain: true });
+    const pauseOnce = `if (!globalThis.hasPaused) {
+      globalThis.hasPaused = true;
+      require('node:fs').writeFileSync(${JSON.stringify(paused)}, String(process.pid));
+      process.kill(process.pid, 'SIGSTOP');
+    }`;
+    await writeFile(preload, KILL_AFTER_FIRST_SHARD.replace("process.kill(process.pid, 'SIGKILL');", pauseOnce));
+    const env = { NODE_OPTIONS: `--require ${preload}` };
+    const backup = runCommand(['backups', 'add', '--to', backups, '--data-path', dataPath], { env });
+    await until(() => existsSync(paused));
+    await first.end();
+    await start();
+    process.kill(Number(await readFile(paused, 'utf8')), 'SIGCONT');
+    expect(await backup).toMatchObject({ code: 0, stderr: expect.stringContaining('the backup begins again') });
+    expect(await runCommand(['backups', 'check', '--from', backups])).toMatchObject({ code: 0 });
   },
   TIMEOUT_MS,
 );
