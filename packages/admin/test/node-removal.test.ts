@@ -119,6 +119,13 @@ describe('stop --when-safe', () => {
     await expect(stop()).resolves.toBe('stopped');
   });
 
+  it('waits if its very first request fails', async () => {
+    const set = ['grpc.bind=127.0.0.1:1', 'meta.peers.1=127.0.0.1:1', `data_path=${loaded.config.data_path}`];
+    await expect(whenSafe(loadConfig({ set }), interruptAt(/^waiting/), async () => 'stopped')).rejects.toThrow(
+      /^waiting: the metadata is unavailable/,
+    );
+  }, 60_000);
+
   it('lets only one of three nodes that ask at the same time stop', async () => {
     await journal({ live: [1, 2, 3], shards: [[1, 2, 3]] });
     const outcomes = await Promise.all([1, 2, 3].map(() => stop().catch((error: Error) => error.message)));

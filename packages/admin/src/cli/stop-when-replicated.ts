@@ -13,7 +13,7 @@ import { asLine } from './node-commands.js';
 const WAIT_MS_MAX = 600_000;
 const POLL_INTERVAL_MS = 2_000;
 
-/** Calls `stop` when it is safe to stop the node. Errors: NOT_SAFE. */
+/** Calls `stop` when it is safe to stop the node, which must be running on this machine. Errors: NOT_SAFE. */
 export async function whenSafe<Result>(
   loaded: LoadedConfig,
   print: (line: string) => unknown,
@@ -23,7 +23,7 @@ export async function whenSafe<Result>(
   const config = await withRunningAddresses(loaded);
   return withMetadata(config, async (meta) => {
     const services = { program: 'robust-server', clock, config: () => config, meta: async () => meta };
-    const lock = await untilSafe(() => lockForStop(node, services), print);
+    const lock = await untilSafe(() => lockForStop(node, services), print, { isAddressKnown: true });
     return stop(lock.warnings).finally(lock.release);
   });
 }
@@ -32,6 +32,7 @@ export async function whenSafe<Result>(
 export async function untilSafe<Result>(
   attempt: () => Promise<Result>,
   print: (line: string) => unknown,
+  { isAddressKnown = false } = {},
 ): Promise<Result> {
   const deadlineMs = clock.now() + WAIT_MS_MAX;
   for (let logged = ''; ; await pause(clock, POLL_INTERVAL_MS)) {
@@ -39,10 +40,10 @@ export async function untilSafe<Result>(
       return await attempt();
     } catch (thrown) {
       const error: unknown = thrown instanceof OperationError ? new OperationFailed(thrown.problemDetails) : thrown;
-      // Requests may fail while another node stops. But if the very first one fails otherwise, the address is wrong.
+      // Requests may fail while another node stops. But if the very first one fails otherwise, the address may be wrong.
       const isFatal = hasCode(error, 'CONFLICT')
         ? error.problem.unsafe === 'permanent'
-        : logged === '' && !isClosed(error);
+        : logged === '' && !isAddressKnown && !isClosed(error);
       if (isFatal) throw error;
       const reason = hasCode(error, 'CONFLICT')
         ? asLine(error.message)
