@@ -129,7 +129,7 @@ it('adds a full batch of users, each with a hash and its own claims', async () =
   await using api = await DashboardFixture.start();
   await api.logIn();
   const usernames = Array.from({ length: 1000 }, (_, i) => `pump${i}`);
-  const claimsOf = (name: string) => Object.fromEntries(Array.from({ length: 15 }, (_, i) => [`claim${i}`, name]));
+  const claimsOf = (name: string) => Object.fromEntries(Array.from({ length: 16 }, (_, i) => [`claim${i}`, name]));
   const body = {
     usernames,
     hashes: usernames.map((salt) => ({ hash: 'ab'.repeat(32), salt })),
@@ -138,6 +138,13 @@ it('adds a full batch of users, each with a hash and its own claims', async () =
   };
   expect(await api.ask('/user-batches', { body })).toMatchObject({ status: 200 });
   expect((await api.ask('/users/pump999')).body).toMatchObject({ hasPassword: true, claims: claimsOf('pump999') });
-  const tooMany = { usernames, claims: Array(10_000).fill({ a: 'b' }) };
+  const tooMany = { usernames, claims: Array(70_000).fill({ a: 'b' }) };
   expect(await api.ask('/user-batches', { body: tooMany })).toMatchObject({ status: 413 });
+});
+
+it.each(['/users', '/bans', '/authorization/rules'])('refuses an oversized cursor of %s', async (path) => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const cursor = Buffer.from(JSON.stringify('x'.repeat(70_000))).toString('base64url');
+  expect(await api.ask(`${path}?cursor=${cursor}`)).toMatchObject({ status: 413 });
 });

@@ -14,7 +14,7 @@ type Query = Readonly<Record<string, string | string[]>>;
 const BODY_BYTES_MAX = MiB;
 /**
  * Limits on the number of fields and items. Parsing and validation block the event loop, and their cost depends more on
- * these counts than on the body size. A route that needs more fields sets `bodyFieldsMax`.
+ * these counts than on the body size. A route that needs more of them sets `bodyFieldsMax`.
  */
 const FIELDS_MAX = 256;
 const ITEMS_MAX = 20_000;
@@ -104,6 +104,7 @@ function decodeBody(body: Buffer): string {
 
 /** Limits the size of the JSON structure by counting punctuation outside strings. Errors: REQUEST_TOO_LARGE. */
 function checkStructure(text: string, fieldsMax: number): void {
+  const itemsMax = Math.max(ITEMS_MAX, fieldsMax);
   let fields = 0;
   let items = 0;
   let isInString = false;
@@ -113,10 +114,10 @@ function checkStructure(text: string, fieldsMax: number): void {
     else if (isInString) i += character === '\\' ? 1 : 0;
     else if (character === ',') items++;
     else if (character === ':' || character === '[' || character === '{') fields++;
-    if (fields > fieldsMax || items > ITEMS_MAX)
+    if (fields > fieldsMax || items > itemsMax)
       throw new OperationError(
         'REQUEST_TOO_LARGE',
-        `The body exceeds the limit of ${fieldsMax} fields, objects and lists, or ${ITEMS_MAX} items.`,
+        `The body exceeds the limit of ${fieldsMax} fields, objects and lists, or ${itemsMax} items.`,
       );
   }
 }

@@ -118,9 +118,12 @@ export function invalidInput(error: z.ZodError): OperationError {
   return new OperationError('INVALID_REQUEST', named.join('; '), { fields });
 }
 
-/** Converts any error: to UNAVAILABLE if it is retryable, otherwise to INTERNAL_ERROR. */
+/** Converts any error: to UNAVAILABLE if it is retryable, and to INTERNAL_ERROR unless the request has caused it. */
 export function asOperationError(error: unknown): OperationError {
   if (error instanceof OperationError) return error;
   if (error instanceof CodedError && lastFailureOf(error).next !== 'never') return unavailable(errorMessage(error));
+  // Names and cursors become keys of the metadata.
+  if (error instanceof CodedError && error.code === 'TOO_LARGE')
+    return new OperationError('REQUEST_TOO_LARGE', error.message);
   return new OperationError('INTERNAL_ERROR', errorMessage(error));
 }
