@@ -51,7 +51,9 @@ afterEach(cleanUp);
           /http\.open.*session_takeover = "any".*refuse the anonymous.*anonymous = "loopback"/s,
         ),
       });
-      expect(await check(dataPath, KEPT)).toMatchObject({ code: 0, text: expect.not.stringMatching(/mqtt\.auth/) });
+      const kept = await check(dataPath, KEPT);
+      expect(kept).toMatchObject({ code: 0, text: expect.not.stringMatching(/changed default.*mqtt\.auth/) });
+      expect(kept.text).toMatch(/warning: mqtt\.auth\.anonymous = "loopback" admits/);
       await old.end();
       expect(await check(dataPath)).toMatchObject({ code: 0, text: expect.stringMatching(/anonymous = "loopback"/) });
       const upgraded = new ServerProcess({ dataPath, set: { ...set, ...KEPT } });
@@ -60,6 +62,22 @@ afterEach(cleanUp);
       expect((await load.end()).faults).toEqual([]);
       expect((await check(dataPath)).text).not.toMatch(/changed default/);
       await upgraded.end();
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'that does not answer fails the check',
+    async () => {
+      await using files = await ServingTogether.prepare([1]);
+      const old = new ServerProcess({ launcher, dataPath: files.pathOf(1) });
+      await old.ready();
+      cleanups.push(async () => process.kill(old.pid, 'SIGKILL'));
+      process.kill(old.pid, 'SIGSTOP');
+      expect(await check(files.pathOf(1))).toMatchObject({
+        code: 78,
+        text: expect.stringContaining('the running server does not answer'),
+      });
     },
     TIMEOUT_MS,
   );

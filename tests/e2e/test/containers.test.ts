@@ -42,7 +42,8 @@ interface PrintedConfig {
   readonly grpc: { readonly bind: string };
 }
 
-const printed = (toml: string) => parseToml(toml) as unknown as PrintedConfig; // the settings that this file checks
+const withDefaults = (toml: string) => toml.replace(/^# (?=.* # default$)/gm, '');
+const printed = (toml: string) => parseToml(withDefaults(toml)) as unknown as PrintedConfig; // the settings that this file checks
 
 function environmentOf(service: Service): Record<string, string> {
   const values = Object.entries(service.environment);

@@ -79,12 +79,18 @@ const anonymousAccess: Check = (installation) => {
   const { loaded, facts } = installation;
   if (!hasAnonymousDefault(loaded.config) || !mayHaveLogins(installation)) return false;
   const { localAnonymous: ids = [], localConsumers: consumers = [] } = facts ?? {};
+  // The server does not report the listener of a client, so the check cannot fail for one that may stay admitted.
+  const mayStay = enabledListeners(loaded.config.mqtt.listeners).some(
+    ({ auth }) => auth.anonymous !== undefined && auth.anonymous !== 'nowhere',
+  );
+  const exception =
+    mayStay && ids.length > 0 ? `. So do ${nameClients(ids)}, unless their listener sets auth.anonymous` : '';
   const refused = [
-    ids.length > 0 && `the anonymous clients ${nameClients(ids)}`,
+    ids.length > 0 && !mayStay && `the anonymous clients ${nameClients(ids)}`,
     consumers.length > 0 && `the Kafka consumers ${nameClients(consumers)}, unless they log in`,
   ];
   return {
-    text: `once a login exists, local clients need one too. To keep admitting them, and the clients of a local proxy, ${add(KEEP_LOCAL_CLIENTS, installation)} (to refuse them, set "nowhere")`,
+    text: `once a login exists, local clients need one too${exception}. To keep admitting them, and the clients of a local proxy, ${add(KEEP_LOCAL_CLIENTS, installation)} (to refuse them, set "nowhere")`,
     refuses: refused.filter(Boolean).join(', and ') || false,
   };
 };
