@@ -20,6 +20,8 @@ export const SettingsRecord = z.object({
   storesData: z.boolean(),
   /** A digest of each setting, by dotted key. Defaults are omitted. */
   digests: z.record(z.string(), z.string()),
+  /** The settings that keep a default of 0.14.0, which `digests` omits too. A node of 0.15.0 does not record them. */
+  earlierDefaults: z.array(z.string()).optional(),
   /** The access rules. Undefined if they are too long to record. */
   acl: z.object({ rules: z.array(z.string()), default: z.enum(['allow', 'deny-with-rules', 'deny']) }).optional(),
   /** The limits at which the broker deletes messages and sessions, by option name. */

@@ -8,7 +8,7 @@ import { type BrokerView, type Difference, differingKeys } from './compare-setti
 import { suppliedBy } from './protections.js';
 
 /** This broker's settings, both as it records them in the metadata and as it answers a probe. */
-export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' | 'digests'> {
+export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' | 'digests' | 'earlierDefaults'> {
   /** The digests that its own probe would return. */
   readonly probed: string;
   /** The same under grpc.additional_secret, which the others may use during a rotation. */
@@ -116,7 +116,10 @@ export class OtherBrokers {
       const theirs = node === this.#nodeId ? undefined : this.#states.get(node)?.settingDigests;
       const probed = theirs === undefined ? [] : probedKeys(decodeDigests(theirs));
       const unrecorded = probed.filter((key) => key.endsWith('_file') || isOfNode(key));
-      return compare({ node, ...settings }, [...new Set([...keys, ...unrecorded])]);
+      const { earlierDefaults: kept = [] } = own;
+      const { earlierDefaults: keptThere = kept } = settings;
+      const unsafe = [...kept, ...keptThere].filter((key) => kept.includes(key) !== keptThere.includes(key));
+      return compare({ node, ...settings }, [...new Set([...keys, ...unrecorded, ...unsafe])]);
     });
     const probedOnly = [...this.#probedOnly].flatMap(([node, probed]) => {
       if (this.#rows.some(({ id, lacksBrokerRole }) => id === node && lacksBrokerRole)) return [];

@@ -59,6 +59,16 @@ it.each([
   });
 });
 
+it.each([
+  ['mqtt.auth.anonymous', 'loopback'],
+  ['mqtt.auth.session_takeover', 'any'],
+])('reports a difference in %s = %s, except beside 0.15.0, which does not record it', (key, value) => {
+  const unsafe = [`${key}=${value}`];
+  expect([broker([], [peer(unsafe)]).keys(), broker(unsafe, [peer([])]).keys()]).toEqual([[key], [key]]);
+  expect(broker(unsafe, [peer(unsafe)]).keys()).toEqual([]);
+  expect(broker(unsafe, [peer(unsafe, { earlierDefaults: undefined })]).keys()).toEqual([]);
+});
+
 it('with stored settings, counts neither a stopped broker nor one with an older revision', () => {
   const rules = ['mqtt.acl.rules=allow all #'];
   const keysBeside = (row: NodeRow) => broker([], [row], { revision: 5 }).keys();

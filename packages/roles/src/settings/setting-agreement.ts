@@ -92,7 +92,7 @@ export class SettingAgreement {
       this.#differences = [];
       this.#differsSinceMs = undefined;
     } else {
-      const own = { ...this.#effective, digests: describeSettings(this.config).digests, probed: this.digests };
+      const own = { ...this.#effective, ...describeSettings(this.config), probed: this.digests };
       const { additional_secret: additional } = this.config.grpc;
       const probedWithAdditionalSecret =
         additional && new SettingDigests(sharedSettings(this.config), additional).encode(broker?.files ?? []);
