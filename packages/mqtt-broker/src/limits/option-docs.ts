@@ -87,8 +87,8 @@ export interface OptionDocs {
    */
   idleProbeSeconds: unknown;
   /**
-   * Maximum number of topic aliases that an MQTT 5 client may bind. Default: 32. Range: 0 to 65,535. Setting:
-   * `mqtt.limits.max_inbound_topic_aliases`.
+   * Maximum number of topic aliases that an MQTT 5 client may bind; 0 disables them. A client without Clean Start
+   * may bind at least 32,768. Default: 32. Range: 0 to 65,535. Setting: `mqtt.limits.max_inbound_topic_aliases`.
    */
   topicAliasMaximum: unknown;
   /**

@@ -111,7 +111,8 @@ export const BROKER_OPTIONS = {
       standard: 32,
       low: 0,
       high: 65535,
-      sentence: 'Maximum number of topic aliases that an MQTT 5 client may bind.',
+      sentence:
+        'Maximum number of topic aliases that an MQTT 5 client may bind; 0 disables them. A client without Clean Start may bind at least 32,768.',
     },
     max_outbound_topic_aliases: {
       standard: 32,
