@@ -76,7 +76,9 @@ it('a broker without a file inherits the retention, and serves only while no fil
   expect(await checkOf((await launch(2).ready()).http)).toMatchObject({
     ok: true,
     degraded: true,
-    detail: expect.stringMatching(/serves without shared settings.*differs from node 1 in mqtt.acl.rules/),
+    detail: expect.stringMatching(
+      /serves without shared settings.*differs from node 1 in .*mqtt.acl.rules.*journal.retention is held back/,
+    ),
   });
 });
 
