@@ -94,6 +94,15 @@ it.each([
   expect(await userOf(name)).not.toEqual(before);
 });
 
+it('a terminal asks before it moves a user, even if nothing would be deleted', async () => {
+  await server.run('users set-claims asked tenant=a');
+  const answer = (input: string) => server.run('users set-claims asked tenant=b', { isTerminal: true, input });
+  expect((await answer('n\n')).outcome).toBe('DECLINED');
+  expect(await userOf('asked')).toMatchObject({ claims: { tenant: 'a' } });
+  expect((await answer('y\n')).text).toContain('the user asked exists with the claims tenant=a');
+  expect(await userOf('asked')).toMatchObject({ claims: { tenant: 'b' } });
+});
+
 it('a script needs no confirmation for a user without claims, or if it repeats them, and learns that the user existed', async () => {
   const existed = { outcome: 0, text: expect.stringContaining('user script existed') };
   expect((await server.run('users add script --generate')).text).not.toContain('existed');
