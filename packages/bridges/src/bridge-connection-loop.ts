@@ -8,6 +8,7 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type BridgeShortfall, type BridgeStats, newBridgeStats, type Stall } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
+import type { DeadLetterTally, WaitingDeadLetters } from './queue/dead-letter-tally.js';
 import type { RejectionHistory } from './queue/rejection-hold.js';
 import type { DeadLetterResender, ResendCount, ResendOptions } from './queue/resend-dead-letters.js';
 
@@ -40,7 +41,8 @@ export interface BridgeDeps {
   readonly isOutdated: () => Promise<boolean>;
   /** Whether the queue must be prepared again. A stream change waits for that, so it also ends a backoff. */
   readonly hasStreamChanged?: () => Promise<boolean>;
-  readonly resend: Pick<DeadLetterResender, 'request'>;
+  readonly resend: Pick<DeadLetterResender, 'preview' | 'request'>;
+  readonly deadLetters: Pick<DeadLetterTally, 'count'>;
   readonly hold?: () => RejectionHistory['hold'];
   readonly shortfall?: () => BridgeShortfall;
   /** Called when this node takes over the bridge, and whenever the bridge connects or disconnects while it owns it. */
@@ -60,6 +62,8 @@ const FINISH_MS_MAX = 2000;
 const BACKOFF_MS = { first: 1000, longest: 60_000, longestRefused: 600_000 } as const;
 /** A connection that lasts this long, or delivers a message, counts as healthy and resets the backoff. */
 const HEALTHY_MS = 30_000;
+/** A request times out much later, and until then the bridge counts as connected. */
+const UNANSWERED_MS = 5000;
 /** This many takeovers within a minute indicate that another client is configured with the same client id. */
 const TAKEN_OVER = { times: 3, withinMs: 60_000 } as const;
 /**
@@ -83,6 +87,8 @@ export class Bridge {
   #retried = new AbortController();
   #backoffMs: number = BACKOFF_MS.first;
   #failedSinceMs: number | undefined;
+  /** When the session was last seen without pending messages. */
+  #idleAtMs = 0;
   /** When each failure reason of the current outage was last logged. */
   #loggedMs: ReadonlyMap<string, number> = new Map();
   /** The times of recent takeovers of the client id. */
@@ -102,6 +108,21 @@ export class Bridge {
   /** Names the inbound filters that the remote broker refuses, while the other routes work. */
   get refusal(): string | undefined {
     return this.#session?.refusal;
+  }
+
+  /** Why messages wait instead of reaching the target, if they do. */
+  get delay(): string | undefined {
+    const { state } = this;
+    if ('why' in state) return state.why;
+    if (!this.#session?.hasPending) return undefined;
+    const silentMs = this.#deps.clock.now() - Math.max(this.#idleAtMs, this.stats.acknowledgedAtMs ?? this.#idleAtMs);
+    if (silentMs < UNANSWERED_MS) return undefined;
+    return `the target has acknowledged no message for ${Math.floor(silentMs / 1000)} s`;
+  }
+
+  /** Returns undefined if no stream stores dead letters. Errors: MetaError, StorageError. */
+  countDeadLetters(): Promise<WaitingDeadLetters | undefined> {
+    return this.#deps.deadLetters.count();
   }
 
   get shortfall(): BridgeShortfall | undefined {
@@ -135,6 +156,11 @@ export class Bridge {
    */
   resendDeadLetters(options?: ResendOptions): Promise<ResendCount> {
     return this.#deps.resend.request(options);
+  }
+
+  /** Counts what resendDeadLetters() would send. Errors: MetaError, StorageError. */
+  previewResend(options?: ResendOptions): Promise<ResendCount> {
+    return this.#deps.resend.preview(options);
   }
 
   /** Stops the bridge. Unacknowledged messages stay queued in the broker. */
@@ -180,6 +206,7 @@ export class Bridge {
       const session = await open(this, signal);
       const sinceMs = clock.now();
       this.#session = session;
+      this.#idleAtMs = sinceMs;
       this.#state = { kind: 'connected' };
       this.#announce('1');
       if (this.#failedSinceMs === undefined) this.#deps.logger.info({ bridge: this.name }, 'a bridge is connected');
@@ -212,6 +239,7 @@ export class Bridge {
     while (!either.aborted && isOwner()) {
       await pause(clock, POLL_MS, either);
       const { acknowledgedAtMs = Number.NEGATIVE_INFINITY } = this.stats;
+      if (!session.hasPending) this.#idleAtMs = clock.now();
       const isQuiet = clock.now() - sinceMs >= HEALTHY_MS && !session.hasPending;
       if (acknowledgedAtMs >= sinceMs || isQuiet) this.#onHealthy(sinceMs);
     }

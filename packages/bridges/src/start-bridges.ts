@@ -27,6 +27,7 @@ import { QoS0Budget } from './mqtt/qos0-budget.js';
 import { RetainedAttempts } from './mqtt/retained-attempts.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
 import { DeadLetterSpace } from './queue/dead-letter-space.js';
+import { DeadLetterTally } from './queue/dead-letter-tally.js';
 import { clientIdOf } from './queue/local-session.js';
 import {
   closeQueue,
@@ -283,6 +284,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     prng: prng.fork(name),
     isOwner: () => isOwner(name),
     resend,
+    deadLetters: new DeadLetterTally(name, deps),
     hold: () => history.hold,
     shortfall: () => ({
       waitingQos0Messages: urls.every(isBrokerUrl) ? qos0.waiting : undefined,

@@ -1,5 +1,6 @@
 // Opens the dashboard of a built server, logged in as its operator.
 import type { Browser, Page } from 'playwright-core';
+import { eventually } from '../../e2e/src/eventually.js';
 import { runCommand } from '../../e2e/src/server-process.js';
 import { open } from './browser.js';
 
@@ -31,8 +32,13 @@ export async function logIn(browser: Browser, args: readonly string[]): Promise<
       await page.goto(`${origin}/#/${name}`);
       return page;
     },
-    api: async (method, path, data) =>
-      (await context.request.fetch(`${origin}/api/v2${path}`, { method, data, maxRetries: 1 })).json(),
+    // The setup of a test can exceed a user's limit of requests.
+    api: (method, path, data) =>
+      eventually(async () => {
+        const response = await context.request.fetch(`${origin}/api/v2${path}`, { method, data, maxRetries: 1 });
+        if (response.status() === 429) throw new Error(await response.text());
+        return response.json();
+      }),
     close: () => context.close(),
   };
 }

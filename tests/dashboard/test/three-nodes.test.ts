@@ -1,17 +1,14 @@
 // The dashboard of a built cluster with a bridge, through a failing target and the loss of a node.
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { afterEach, expect, test } from '@jest/globals';
 import { cleanUp, cleanups, connect, received } from '../../e2e/src/clients.js';
 import { eventually } from '../../e2e/src/eventually.js';
 import { freePort, ServerProcess } from '../../e2e/src/server-process.js';
 import { browserPath, launch } from '../src/browser.js';
 import { button, logIn } from '../src/built-server.js';
+import { startWebhook } from '../src/webhook.js';
 
 const path = browserPath();
 const NODES = [1, 2, 3];
@@ -19,18 +16,6 @@ const NODES = [1, 2, 3];
 const FAILOVER = { timeout: 90_000 };
 
 afterEach(cleanUp);
-
-async function startWebhook() {
-  const state = { status: 200, accepted: new Set<string>() };
-  const server = createServer(async (request, response) => {
-    const body = await text(request).catch(() => undefined);
-    if (request.method === 'POST' && state.status === 200 && body !== undefined) state.accepted.add(body);
-    response.writeHead(state.status).end();
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  cleanups.push(async () => server.close().closeAllConnections());
-  return { state, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/alarms` };
-}
 
 async function startCluster(webhookUrl: string) {
   const directory = mkdtempSync(join(tmpdir(), 'robustmq-dashboard-'));
@@ -67,6 +52,7 @@ async function startCluster(webhookUrl: string) {
   'the dashboard of any node shows and changes the whole cluster, and follows its bridge',
   async () => {
     const webhook = await startWebhook();
+    cleanups.push(webhook.close);
     const nodes = await startCluster(webhook.url);
     const browser = await launch(path ?? '');
     cleanups.push(() => browser.close());
@@ -120,7 +106,7 @@ async function startCluster(webhookUrl: string) {
     await row.filter({ hasText: 'connected' }).waitFor(FAILOVER);
     await row
       .getByRole('cell')
-      .last()
+      .nth(-2)
       .filter({ hasText: new RegExp(`^(${here.id}|${there.id})\\b`) })
       .waitFor();
     await bridges

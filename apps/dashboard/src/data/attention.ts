@@ -1,10 +1,11 @@
-// The queues and losses that need an operator. They are polled once for the navigation and all pages.
+// The queues, bridges and losses that need an operator. They are polled once for the navigation and all pages.
 import { createContext } from 'preact';
-import type { DataLossList, Queue, QueueProblems } from './api-types.js';
-import { usePolling } from './use-polling.js';
+import type { BridgeList, DataLossList, Queue, QueueProblems } from './api-types.js';
+import { usePolling, useWholeList } from './use-polling.js';
 
 export interface Attention {
   readonly queues?: QueueProblems | undefined;
+  readonly bridges?: BridgeList | undefined;
   /** The first page of the unconfirmed losses. */
   readonly losses?: DataLossList | undefined;
   readonly refetchLosses?: () => void;
@@ -15,7 +16,8 @@ export const AttentionContext = createContext<Attention>({});
 export function usePolledAttention(): Attention {
   const queues = usePolling<QueueProblems>('/queue-problems').data;
   const { data: losses, refetch: refetchLosses } = usePolling<DataLossList>('/losses', { limit: 99 });
-  return { queues, losses, refetchLosses };
+  const bridges = useWholeList<BridgeList>('/bridges').data;
+  return { queues, bridges, losses, refetchLosses };
 }
 
 const unfinishedJobs = ({ jobs }: Queue): number => (jobs ? jobs.waiting + jobs.retrying + jobs.running : 0);

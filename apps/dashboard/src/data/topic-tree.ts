@@ -27,6 +27,10 @@ export class TopicTree {
   #seriesCount = 0;
   #omittedSubtopicCounts: Readonly<Record<string, number>> = {};
   #sampling: TopicSampling | undefined;
+  /** The last topic of this page of a search, if there are more. */
+  continuesAfter: string | undefined;
+  /** Whether the server has sent rows since clear(). */
+  isLoaded = false;
 
   get sampling(): TopicSampling | undefined {
     return this.#sampling;
@@ -55,7 +59,10 @@ export class TopicTree {
     return value ? byInterest(fieldsOf(value), (field) => varies(this.readings(path, field))) : [];
   }
 
-  apply({ items, removedTopics, omittedSubtopicCounts, sampling }: StreamEvents['topics'], nowMs: number): void {
+  apply(
+    { items, removedTopics, omittedSubtopicCounts, continuesAfter, sampling }: StreamEvents['topics'],
+    nowMs: number,
+  ): void {
     for (const row of items) {
       this.#read(row, nowMs);
       this.#rows.set(row.topic, row);
@@ -67,12 +74,17 @@ export class TopicTree {
     }
     this.#omittedSubtopicCounts = omittedSubtopicCounts;
     this.#sampling = sampling;
+    this.continuesAfter = continuesAfter;
+    this.isLoaded = true;
     this.version.value++;
   }
 
-  /** Called when the search or sort changes, after which the server resends all rows. */
+  /** Called when the search, its page or the sort changes, after which the server resends all rows. */
   clear(): void {
     this.#rows.clear();
+    this.#omittedSubtopicCounts = {};
+    this.isLoaded = false;
+    this.version.value++;
   }
 
   #read({ topic: path, lastPayload: payload, lastPublishedAt }: TopicSummary, nowMs: number): void {
@@ -114,11 +126,11 @@ export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: TopicO
   const children = groupBy(tree.rows(), (row) => parentOf(row.topic));
   const lines: (Line | MoreLine)[] = [];
   const walk = (branch: string | undefined, level: number): void => {
-    for (const row of (children.get(branch) ?? []).sort(ORDER[sort])) {
+    const more = tree.omitted(branch ?? '');
+    for (const row of (children.get(branch) ?? []).sort(orderOf(sort, more > 0))) {
       lines.push({ row, name: row.topic.slice(branch === undefined ? 0 : branch.length + 1), level });
       if (row.hasSubtopics && open.has(row.topic)) walk(row.topic, level + 1);
     }
-    const more = tree.omitted(branch ?? '');
     if (more > 0) lines.push({ more, branch: branch ?? '', level });
   };
   walk(undefined, 1);
@@ -126,10 +138,15 @@ export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: TopicO
 }
 
 /** Returns search results as a flat list with full topic names. */
-export const foundLines = (tree: TopicTree, sort: TopicOrder): (Line | MoreLine)[] => [
-  ...[...tree.rows()].sort(ORDER[sort]).map((row) => ({ row, name: row.topic, level: 1 })),
-  ...(tree.omitted('') > 0 ? [{ more: tree.omitted(''), branch: '', level: 1 }] : []),
-];
+export function foundLines(tree: TopicTree, sort: TopicOrder, isLaterPage = false): (Line | MoreLine)[] {
+  const { continuesAfter: last } = tree;
+  const more = tree.omitted('');
+  const rows = [...tree.rows()].filter(({ topic }) => last === undefined || topic <= last);
+  return [
+    ...rows.sort(orderOf(sort, more > 0 || isLaterPage)).map((row) => ({ row, name: row.topic, level: 1 })),
+    ...(more > 0 && last === undefined ? [{ more, branch: '', level: 1 }] : []),
+  ];
+}
 
 /** Returns `undefined` for the first level. The empty string is a valid parent, as in "/garden". */
 export function parentOf(path: string): string | undefined {
@@ -144,6 +161,12 @@ const ORDER = {
   messagesPerSecond: (one: TopicSummary, other: TopicSummary): number =>
     other.subtreeMessagesPerSecond - one.subtreeMessagesPerSecond || byName(one, other),
 };
+
+/** The server cuts a list in text order. In numeric order, its omitted rows would look like gaps. */
+const orderOf = (sort: TopicOrder, isCut: boolean) =>
+  isCut && sort === 'topic'
+    ? (one: TopicSummary, other: TopicSummary) => (one.topic < other.topic ? -1 : 1)
+    : ORDER[sort];
 
 /** False for the branch above the topics that start with a slash, and for a filter in the URL. */
 export const isTopicName = (path: string): boolean => /^[^+#]+$/.test(path);

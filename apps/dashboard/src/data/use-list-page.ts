@@ -24,15 +24,20 @@ export interface Paging extends Pages {
 
 export type PolledPage<List> = Polled<List> & Omit<Paging, 'data'>;
 
+/** Holds the cursors of a list. Another `selection`, such as a new search, starts on the first page. */
+export function useCursors(selection: string | undefined): [Pages['cursors'], Pages['setCursors']] {
+  const [position, setPosition] = useState({ selection, cursors: [] as Pages['cursors'] });
+  if (position.selection !== selection) setPosition({ selection, cursors: [] });
+  return [position.selection === selection ? position.cursors : [], (cursors) => setPosition({ selection, cursors })];
+}
+
 export function useListPage<List extends ListPage>(
   path: string,
   input: object = {},
   everyMs?: number,
 ): PolledPage<List> {
   const search = searchText().trim() || undefined;
-  const [position, setPosition] = useState<Pick<Paging, 'search' | 'cursors'>>({ search, cursors: [] });
-  if (position.search !== search) setPosition({ search, cursors: [] });
-  const cursors = position.search === search ? position.cursors : [];
+  const [cursors, setCursors] = useCursors(search);
   const polled = usePolling<List>(
     path,
     { ...input, search, limit: PAGE_SIZE, cursor: cursors.at(-1) },
@@ -42,7 +47,7 @@ export function useListPage<List extends ListPage>(
     ...polled,
     search,
     cursors,
-    setCursors: (next) => setPosition({ search, cursors: next }),
+    setCursors,
     isFromStart: search === undefined && cursors.length === 0,
   };
 }

@@ -5,8 +5,10 @@ import { type Column, DataTable } from '../components/data-table.js';
 import { withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import type { Bridge, BridgeList, OrphanedBridgeQueue } from '../data/api-types.js';
+import { hasRole } from '../data/login-state.js';
 import { useWholeList } from '../data/use-polling.js';
 import { duration, formatInteger } from '../format.js';
+import { BridgeActions, WaitingDeadLetters } from './bridge-actions.js';
 
 const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
   { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
@@ -16,11 +18,7 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
     cell: ({ oldestQueuedMessageAgeMs }) =>
       oldestQueuedMessageAgeMs < 1000 ? 'none' : duration(oldestQueuedMessageAgeMs),
   },
-  {
-    name: 'Rejected',
-    isNumeric: true,
-    cell: (row) => 'status' in row && formatInteger(row.rejectedMessagesSinceStart),
-  },
+  { name: 'Dead letters', cell: (row) => 'status' in row && <WaitingDeadLetters bridge={row} /> },
   { name: 'Node', cell: ({ nodeId }) => withHost(nodeId) },
 ];
 
@@ -28,11 +26,18 @@ export function Bridges(): JSX.Element {
   const polled = useWholeList<BridgeList>('/bridges', 2_000);
   const { items = [], orphanedQueues = [], problems = [] } = polled.data ?? {};
   const rows = [...items, ...orphanedQueues];
+  const actions: (typeof COLUMNS)[number] = {
+    cell: (row) => 'status' in row && <BridgeActions bridge={row} onChange={polled.refetch} />,
+  };
   return (
     <>
       <h1 class="unseen">Bridges</h1>
       <PolledSection title="Bridges" polled={polled}>
-        <DataTable columns={COLUMNS} items={rows} keyOf={({ name }) => name} />
+        <DataTable
+          columns={hasRole('operate') ? [...COLUMNS, actions] : COLUMNS}
+          items={rows}
+          keyOf={({ name }) => name}
+        />
         {problems.map(({ message }) => (
           <p key={message} class="after lost-t">
             <Message text={message} />
@@ -59,8 +64,10 @@ const NoBridge = (): JSX.Element => (
 );
 
 function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
-  const { status, retryInMs = 0, lastError, heldMessages = 0, busyTopic } = bridge;
+  const { status, retryInMs = 0, lastError, busyTopic } = bridge;
   const counts = [
+    ['Held', bridge.heldMessages],
+    ['Rejected since the start', bridge.rejectedMessagesSinceStart],
     ['Waiting at QoS 0', bridge.waitingQos0Messages],
     ['Dropped at QoS 0', bridge.droppedQos0MessagesSinceStart],
     ['Repeats skipped', bridge.duplicateMessagesSinceStart],
@@ -77,11 +84,6 @@ function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
       {lastError !== undefined && (
         <div class="dim">
           <bdi>{lastError}</bdi>
-        </div>
-      )}
-      {heldMessages > 0 && (
-        <div class="dim">
-          Held: {formatInteger(heldMessages)}. <code>bridges reject {bridge.name}</code> makes them dead letters.
         </div>
       )}
       {busyTopic !== undefined && (

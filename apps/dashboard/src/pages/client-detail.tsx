@@ -109,6 +109,9 @@ function ClientFacts({ client }: { client: Client }): JSX.Element {
   const oldest = oldestQueuedMessageAt ? `, the oldest is ${age(oldestQueuedMessageAt)} old` : '';
   const queues = [
     ...(queuedMessages ? [`${upTo(client.queuedMessagesIsExact)}${plural(queuedMessages, 'message')}${oldest}`] : []),
+    ...(client.inflightMessages
+      ? [`${plural(client.inflightMessages, 'message')} in flight${queuedMessages ? '' : oldest}`]
+      : []),
     ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count, groupQueuedMessagesIsExact }) =>
       count ? `${upTo(groupQueuedMessagesIsExact)}${plural(count, 'message')} for the group ${topicFilter}` : [],
     ),

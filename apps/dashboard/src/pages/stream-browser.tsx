@@ -56,7 +56,12 @@ export function StreamBrowser({ stream }: { stream: Stream }): JSX.Element {
         input={input}
         isLive={start === 'newest' && topicFilter === undefined}
         emptyText={messageCount === 0 ? 'The stream is empty.' : 'No message matches from this position on.'}
-        labelOf={(message) => <span class="dim">{message.offset}</span>}
+        labelOf={(message) => (
+          <span class="dim">
+            {message.offset}
+            {message.resent && ' resent'}
+          </span>
+        )}
         loadPayload={loadPayload}
       />
     </section>

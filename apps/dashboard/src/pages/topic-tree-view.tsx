@@ -136,6 +136,8 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
       {isNumber && <Sparkline values={tree.readings(row.topic).map((reading) => reading.value)} />}
       {row.hasSubtopics && !row.lastPayload ? (
         <span class="v dim">{plural(row.estimatedSubtreeTopicCount, 'topic')}</span>
+      ) : row.lastMessageIsNoLongerRetained ? (
+        <span class="v dim">not retained</span>
       ) : (
         // The key recreates the element for each message, which restarts the highlight animation.
         <span class="v new" key={row.lastPublishedAt} title={value}>

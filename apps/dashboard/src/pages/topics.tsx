@@ -1,7 +1,8 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { Absence } from '../components/absence.js';
+import { ListPages } from '../components/list-controls.js';
 import { PinnedCharts } from '../components/pinned-charts.js';
 import { PublishForm } from '../components/publish-form.js';
 import { SegmentedControl } from '../components/segmented-control.js';
@@ -14,6 +15,7 @@ import { isDiagnostic, unitOf } from '../data/payload-field-ranking.js';
 import { type Field, PATH_SEPARATOR } from '../data/payload-fields.js';
 import { enumParam, link, route, searchText } from '../data/router.js';
 import { foundLines, isTopicName, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
+import { type Pages, useCursors } from '../data/use-list-page.js';
 import { formatCompact, formatInteger, plural } from '../format.js';
 import { DemoOffer } from './overview.js';
 import { TopicDetail } from './topic-detail.js';
@@ -70,9 +72,11 @@ export function Topics(): JSX.Element {
   useEffect(() => {
     if (name !== undefined) openAbove(name);
   }, [name]);
-  // A new search or sort order starts with an empty list.
-  useEffect(() => tree.clear(), [matching, order]);
-  useEffect(() => {
+  const [cursors, setCursors] = useCursors(JSON.stringify([matching, order]));
+  const after = cursors.at(-1);
+  // A new search, page or sort order starts with an empty list.
+  useLayoutEffect(() => tree.clear(), [matching, order, after]);
+  useLayoutEffect(() => {
     const topic = name !== undefined && isTopicName(name) ? name : undefined;
     const topicFilter = name !== undefined && isBranch ? `${name}/#` : topic;
     subscribe({
@@ -84,27 +88,37 @@ export function Topics(): JSX.Element {
       sortBy: order,
       groupPublishers: true,
       groupSubscribers: true,
-      ...(matching ? { search: matching } : { expand: [...branches].slice(0, OPEN_MAX) }),
+      ...(matching ? { search: matching, after } : { expand: [...branches].slice(0, OPEN_MAX) }),
       topic,
       topicFilter,
     });
-  }, [name, isBranch, matching, branches, order]);
+  }, [name, isBranch, matching, after, branches, order]);
   const version = tree.version.value;
   // `version` changes whenever the tree does.
   const lines = useMemo(
-    () => (matching ? foundLines(tree, order) : linesOf(tree, branches, order)),
+    () => (matching ? foundLines(tree, order, after !== undefined) : linesOf(tree, branches, order)),
     [version, matching, branches, order],
   );
   useEffect(() => {
     if (lines.length > 0 && !matching && name === undefined) autoExpand(lines);
   }, [lines, matching, name]);
-  if (lines.length === 0 && !matching && name === undefined && tree.sampling) return <NoTopic />;
+  if (lines.length === 0 && !matching && name === undefined && tree.isLoaded) return <NoTopic />;
   return (
     <>
       <h1 class="unseen">Topics</h1>
       {mayPublish && isPublishing && <PublishForm topic="" text="" />}
       <div class={`split${name === undefined ? '' : ' open'}`}>
-        <TopicList lines={lines} matching={matching} chosen={name}>
+        <TopicList
+          lines={lines}
+          matching={matching}
+          chosen={name}
+          pages={{
+            cursors,
+            setCursors,
+            data: { items: lines, nextCursor: tree.continuesAfter },
+            isLoading: !tree.isLoaded,
+          }}
+        >
           {mayPublish && (
             <button type="button" aria-expanded={isPublishing} onClick={() => setPublishing(!isPublishing)}>
               Publish
@@ -128,12 +142,14 @@ interface TopicListProps {
   /** The search text. */
   readonly matching: string | undefined;
   readonly chosen: string | undefined;
+  readonly pages: Pages;
   /** Further tools. */
   readonly children: ComponentChildren;
 }
 
-function TopicList({ lines, matching, chosen, children }: TopicListProps): JSX.Element {
+function TopicList({ lines, matching, chosen, pages, children }: TopicListProps): JSX.Element {
   const [order, sort] = sorting();
+  const found = [...tree.rows()].length + tree.omitted('');
   return (
     <div class="list">
       <div class="tools">
@@ -147,7 +163,10 @@ function TopicList({ lines, matching, chosen, children }: TopicListProps): JSX.E
           onPick={sort}
         />
         {children}
-        <p class="push">{matching ? `${plural(lines.length, 'topic')} found` : <SamplingNote />}</p>
+        {matching && <ListPages list={pages} />}
+        <p class="push">
+          {matching ? `${plural(found, pages.cursors.length > 0 ? 'more topic' : 'topic')} found` : <SamplingNote />}
+        </p>
       </div>
       <div class="cols" aria-hidden="true">
         <h3>Topic</h3>
@@ -155,7 +174,7 @@ function TopicList({ lines, matching, chosen, children }: TopicListProps): JSX.E
         <h3>Value</h3>
         <h3>Msg/s</h3>
       </div>
-      {lines.length === 0 && matching ? (
+      {lines.length === 0 && matching && tree.isLoaded ? (
         <p class="tools">
           <span>
             <Absence of="such topics">Nothing matches “{matching}”.</Absence>{' '}
@@ -229,7 +248,7 @@ const GRID_FIELDS_MAX = 3;
 function ValueGrid({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Element {
   const numbers: { path: string; field: Field; unit: string | undefined }[] = [];
   for (const line of lines) {
-    if (!('row' in line) || numbers.length >= GRID_MAX) continue;
+    if (!('row' in line) || line.row.lastMessageIsNoLongerRetained || numbers.length >= GRID_MAX) continue;
     const { topic: path } = line.row;
     const fields = tree.fields(line.row);
     const measured = fields.filter((field) => field.value !== undefined && !isDiagnostic(field));

@@ -5,6 +5,19 @@ const oldestQueuedMessageAgeMs = z.number().describe('The age of the oldest queu
 
 /** Each is optional, because it applies only to some bridges. */
 export const BRIDGE_SHORTFALL = {
+  deadLetters: z
+    .object({
+      count: z.number().describe('The outbound dead letters that have not been resent, counted up to 10,000.'),
+      hasMore: z.boolean().describe('Whether counting stopped at that limit.'),
+      stream: z.string().describe('The stream that stores them, under `$refused/NAME/`.'),
+      firstOffset: z.number().optional(),
+      lastReason: z
+        .string()
+        .optional()
+        .describe("The target's answer to the last one counted. Only for a caller that may read its payload."),
+    })
+    .optional()
+    .describe('Absent if no stream stores dead letters, or if they could not be counted in time.'),
   waitingQos0Messages: z
     .number()
     .optional()

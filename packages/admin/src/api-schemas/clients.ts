@@ -32,7 +32,9 @@ export const ClientSummary = z.object({
   protocolVersion: z.string().optional().describe('3.1, 3.1.1 or 5.0.'),
   connectedAt: timestamp.optional(),
   disconnectedAt: timestamp.optional(),
-  queuedMessages: z.number().describe('The messages that wait to be sent. In-flight messages are not counted.'),
+  queuedMessages: z
+    .number()
+    .describe('The messages that wait to be sent. Those in flight count only while the client is offline.'),
   queuedMessagesIsExact: z
     .boolean()
     .optional()
@@ -53,6 +55,7 @@ export const SubscriptionList = listOf(Subscription).extend({ unreachableNodes }
 
 export const Client = ClientSummary.extend({
   keepAliveSeconds: z.number().optional(),
+  inflightMessages: z.number().optional().describe('The unacknowledged messages of a connected client, if it has any.'),
   sessionExpirySeconds: z.number().nullable().describe('`null` if the session never expires.'),
   oldestQueuedMessageAt: timestamp.optional().describe('The publish time of the oldest queued message.'),
   subscriptions: z.array(

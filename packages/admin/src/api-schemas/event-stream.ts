@@ -20,6 +20,11 @@ export const StreamQuery = z.strictObject({
     ),
   expand: z.array(z.string()).max(200).default([]).describe('For `topics`: the topics whose subtopics are sent.'),
   search: z.string().max(1024).optional().describe('For `topics`: as in `GET /topics`. Replaces `expand`.'),
+  after: z
+    .string()
+    .max(65_535)
+    .optional()
+    .describe('For `search`, sorted by topic: the `continuesAfter` of the previous page.'),
   sortBy: z.enum(['topic', 'messagesPerSecond']).default('topic').describe('For `topics`: selects the first 1,000.'),
   topic: topicFilter.optional().describe('For `topic` and `messages`. `messages` also accepts a filter.'),
   topicFilter: topicFilter.default('#').describe('For `flow`.'),
@@ -42,6 +47,7 @@ export const StreamEvents = z
         items: z.array(TopicSummary).describe('Each replaces the item with the same `topic`.'),
         removedTopics: z.array(z.string()),
         omittedSubtopicCounts: z.record(z.string(), z.number()).describe('By parent topic. `""` is the first level.'),
+        continuesAfter: z.string().optional().describe('The last topic of this page of a search, if there are more.'),
         sampling: TopicSampling,
       })
       .describe('Changes to the topic tree, in batches of up to 250. The tree has at most 2,000 items.'),

@@ -154,7 +154,9 @@ export const Overview = z.object({
   respondingNodeCommandFlags: z
     .string()
     .optional()
-    .describe('The flags that give a command the configuration file of the responding node, quoted for a shell.'),
+    .describe(
+      'The flags that give a command the configuration file and the data path of the responding node, quoted for a shell.',
+    ),
   clientAuthenticationSummary: z.string().describe('Who may connect over MQTT, as text.'),
   alarms: z.array(Alarm).describe('Most severe first. Empty if the cluster is healthy.'),
   metrics: Metrics,

@@ -50,7 +50,10 @@ export const StreamList = listOf(Stream).extend({
 });
 export type StreamList = z.infer<typeof StreamList>;
 
-export const StreamMessage = StoredMessage.extend({ offset: z.number() });
+export const StreamMessage = StoredMessage.extend({
+  offset: z.number(),
+  resent: z.boolean().optional().describe('True for a dead letter that its bridge has resent.'),
+});
 export type StreamMessage = z.infer<typeof StreamMessage>;
 
 export const StreamMessageList = listOf(StreamMessage)

@@ -15,6 +15,12 @@ export const TopicSummary = z.object({
     .describe('Includes this topic if it has messages. With several nodes, it is an estimate above 64.'),
   hasSubtopics: z.boolean(),
   hasRetainedMessage: z.boolean(),
+  lastMessageIsNoLongerRetained: z
+    .boolean()
+    .optional()
+    .describe(
+      'True if the last message was published to be retained, but has been deleted, has expired or was refused.',
+    ),
   lastPayload: Payload.optional().describe('Truncated to 1 KiB. Requires the role read.'),
   lastPublishedAt: timestamp.optional().describe('Absent if the message was retained before counting started.'),
 });

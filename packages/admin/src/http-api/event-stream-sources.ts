@@ -134,7 +134,9 @@ interface TopicsDeps extends Pick<Services<'cluster'>, 'clock' | 'cluster'> {
 type Row = QueryResult<'topics'>['rows'][number];
 
 function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): Poller<'topics'> {
+  const isPaged = Boolean(input.search) && input.sortBy === 'topic';
   const query = {
+    after: isPaged ? input.after : undefined,
     open: [null, ...input.expand],
     matching: input.search || undefined,
     sort: TOPIC_ORDERS.toPeer[input.sortBy],
@@ -147,7 +149,7 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
   /** The paths of rows that may have changed since they were sent, oldest first. */
   const due = new Set<string>();
   let allMs = Number.NEGATIVE_INFINITY;
-  let about: Pick<StreamEvents['topics'], 'omittedSubtopicCounts' | 'sampling'> | undefined;
+  let about: Pick<StreamEvents['topics'], 'omittedSubtopicCounts' | 'continuesAfter' | 'sampling'> | undefined;
   let isFirst = true;
 
   /** Fetches changed rows, and periodically all rows. Returns the paths that have disappeared. */
@@ -167,7 +169,11 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
     }
     const sampling = samplingOf(answers);
     sampling.publishedPerSecond = roundedRate(sampling.publishedPerSecond);
-    about = { omittedSubtopicCounts: omittedSubtopicCounts(answers), sampling };
+    // The page ends where the first node's list ends. Beyond that, this node's topics are missing.
+    const ends = answers.flatMap(({ node, more }) =>
+      isPaged && more.length > 0 ? ([...(byNode.get(node)?.rows.keys() ?? [])].sort()[BRANCH_ROWS_MAX - 1] ?? []) : [],
+    );
+    about = { omittedSubtopicCounts: omittedSubtopicCounts(answers), continuesAfter: ends.sort()[0], sampling };
     if (!isAll) return [];
     const exists = (path: string) => Array.from(byNode.values()).some(({ rows }) => rows.has(path));
     return [...reported.keys()].filter((path) => !exists(path));

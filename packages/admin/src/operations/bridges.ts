@@ -6,11 +6,11 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { PAGE, toUnreachableNodes } from '../api-schemas/common-fields.js';
 import { Bridge, BridgeList, type OrphanedBridgeQueue } from '../api-schemas/index.js';
-import type { Input } from '../peer-queries/peer-query-schemas.js';
+import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
 import { describeQueued, previewSessionDeletion, withCounts } from './message-deletion.js';
-import { type Context, defineOperation } from './operation.js';
+import { type Context, defineOperation, payloadReaderOf } from './operation.js';
 import { notFound, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { BRIDGE_STATES } from './peer-names.js';
@@ -27,6 +27,7 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   lastError: bridge.why,
   oldestQueuedMessageAgeMs: bridge.behindMs,
   rejectedMessagesSinceStart: bridge.refused,
+  deadLetters: bridge.deadLetters,
   waitingQos0Messages: bridge.waitingQos0Messages,
   droppedQos0MessagesSinceStart: bridge.droppedQos0MessagesSinceStart,
   heldMessages: bridge.heldMessages,
@@ -58,8 +59,8 @@ export const listBridges = defineOperation({
   needs: 'cluster',
   input: z.strictObject(PAGE),
   output: BridgeList,
-  run: async (page, { cluster }) => {
-    const { answers, missing } = await cluster.query('bridges', {});
+  run: async (page, { cluster, caller }) => {
+    const { answers, missing } = await cluster.query('bridges', { reader: payloadReaderOf(caller) });
     const all = answers.flatMap(({ node, bridges }) => bridges.map((bridge) => toBridge(bridge, node)));
     const problems = clusterBridgeProblems(answers);
     return {
@@ -97,23 +98,37 @@ export const resendDeadLetters = defineOperation({
   input: OfBridge.extend({
     includeExpired: z.boolean().optional().describe('Whether messages that have expired are sent too. Default: false.'),
   }),
+  preview: async (input, context) => {
+    const {
+      letters = 0,
+      hasMore,
+      ...skipped
+    } = await queryOwner({ ...input, resend: true }, context, 'preview bridge');
+    const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter')}`;
+    return {
+      message: [`${input.name} would resend ${count}.`, ...describeSkipped(skipped)].join(' '),
+      wouldDelete: {},
+    };
+  },
   run: async (input, context) => {
-    const { letters = 0, unrouted = 0, expired = 0, hasMore } = await queryOwner({ ...input, resend: true }, context);
+    const { letters = 0, hasMore, ...skipped } = await queryOwner({ ...input, resend: true }, context);
     const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter')}`;
     const sentences = [
       letters === 0 && !hasMore
         ? `${input.name} has no dead letters to resend.`
         : `${input.name} resends ${count}; \`bridges list\` shows the progress.`,
-      ...(unrouted === 0 ? [] : [`Not sent, because out has no route for their topics: ${unrouted}.`]),
-      ...(expired === 0
-        ? []
-        : [`Not sent, because they have expired: ${expired}. \`--include-expired\` sends them too.`]),
+      ...describeSkipped(skipped),
     ];
     return { message: sentences.join(' ') };
   },
   audit: (input) =>
     `resent the dead letters of the bridge ${input.name}${input.includeExpired ? ', including expired ones' : ''}`,
 });
+
+const describeSkipped = ({ unrouted = 0, expired = 0 }: QueryResult<'retry bridge'>): string[] => [
+  ...(unrouted === 0 ? [] : [`Not sent, because out has no route for their topics: ${unrouted}.`]),
+  ...(expired === 0 ? [] : [`Not sent, because they have expired: ${expired}. \`--include-expired\` sends them too.`]),
+];
 
 export const rejectHeldMessages = defineOperation({
   summary: 'Ends the hold of a bridge by turning its held messages into dead letters',
@@ -122,6 +137,11 @@ export const rejectHeldMessages = defineOperation({
   role: 'operate',
   needs: 'cluster',
   input: OfBridge,
+  preview: async (input, context) => {
+    const { held = 0 } = await queryOwner({ name: input.name, resend: false }, context, 'preview bridge');
+    const message = `${input.name} would send ${plural(held, 'held message')} once more, and store those that the target rejects as dead letters.`;
+    return { message, wouldDelete: {} };
+  },
   run: async (input, context) => {
     const { held = 0 } = await queryOwner({ name: input.name, resend: false, reject: true }, context);
     if (held === 0) return { message: `${input.name} holds no messages.` };
@@ -132,8 +152,12 @@ export const rejectHeldMessages = defineOperation({
   audit: (input) => `rejected the held messages of the bridge ${input.name}`,
 });
 
-async function queryOwner(request: Input<'retry bridge'>, { cluster }: Context<'cluster'>) {
-  const { answers, missing } = await cluster.query('retry bridge', request);
+async function queryOwner(
+  request: Input<'retry bridge'>,
+  { cluster }: Context<'cluster'>,
+  query: 'retry bridge' | 'preview bridge' = 'retry bridge',
+) {
+  const { answers, missing } = await cluster.query(query, request);
   const response = answers.find(({ running }) => running.includes(request.name));
   if (response !== undefined) return response;
   const quoted = JSON.stringify(request.name);

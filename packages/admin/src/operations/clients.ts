@@ -109,6 +109,7 @@ export const getClient = defineOperation({
       keepAliveSeconds: keepAliveS,
       payloadWaits: client.payloadWaits?.map(({ sinceMs, ...wait }) => ({ ...wait, startedAt: toTimestamp(sinceMs) })),
       sessionExpirySeconds: expirySeconds === NEVER ? null : expirySeconds,
+      inflightMessages: client.inflight,
       oldestQueuedMessageAt: toTimestamp(oldestMs),
       subscriptions: subscriptions.map(({ filter, qos, noLocal }) => ({
         topicFilter: filter,

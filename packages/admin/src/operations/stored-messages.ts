@@ -20,6 +20,7 @@ import { assertNoSession } from './clients.js';
 import { defineOperation } from './operation.js';
 import { invalidField, noBrokerAnswered, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor, pageOf } from './paging.js';
+import { resentAmong } from './resent-dead-letters.js';
 import { toMessage } from './topics.js';
 
 /** Even when escaped, a page fits in a response between nodes. */
@@ -150,10 +151,9 @@ const listStreamMessages = defineOperation({
     ...PAGE,
   }),
   output: StreamMessageList,
-  run: async (
-    { offset: given, time, cursor, maxPayloadBytes: payloadBytesMax, ...query },
-    { cluster, caller: { username } },
-  ) => {
+  run: async ({ offset: given, time, cursor, maxPayloadBytes: payloadBytesMax, ...query }, context) => {
+    const { cluster } = context;
+    const { username } = context.caller;
     if (given !== undefined && time !== undefined) throw invalidField('time', 'cannot be combined with offset');
     const [offset] = cursor === undefined ? [given] : numbersIn(cursor, /^(\d+)$/);
     const byTime = time === undefined ? undefined : { timestampMs: Date.parse(time) };
@@ -161,8 +161,13 @@ const listStreamMessages = defineOperation({
     const { page } = (await askOneBroker(cluster, 'stream messages', { ...query, from, payloadBytesMax, username }))
       .answer;
     if (page === undefined) throw streamNotFound(query.name);
+    const isResent = await resentAmong(page.messages, context);
     return {
-      items: page.messages.map((message) => ({ offset: message.offset, ...toStoredMessage(message) })),
+      items: page.messages.map((message) => ({
+        offset: message.offset,
+        ...toStoredMessage(message),
+        ...(isResent(message) && { resent: true }),
+      })),
       nextCursor: page.next === undefined ? undefined : encodeCursor(String(page.next)),
       warnings: [
         (offset ?? page.logStart) < page.logStart &&

@@ -191,6 +191,7 @@ export const toTopicSummary = (row: Row, role: Role): TopicSummary => ({
   estimatedSubtreeTopicCount: row.topics,
   hasSubtopics: row.isBranch,
   hasRetainedMessage: row.isRetained,
+  ...(row.wasRetained && !row.isRetained && { lastMessageIsNoLongerRetained: true }),
   lastPayload: role === 'view' ? undefined : row.value && fromPeerPayload(row.value),
   lastPublishedAt: toTimestamp(row.atMs),
 });

@@ -24,6 +24,16 @@ export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outc
   nobody: { outcome: 'dropped', reason: 'no member of the group is connected' },
 };
 
+/** Returns the outcome of a message for a receiver. `delay` is the failure of a bridge. */
+export const outcomeFor = ({
+  fate,
+  delay,
+}: {
+  readonly fate: DeliveryOutcome;
+  readonly delay?: string | undefined;
+}): (typeof OUTCOMES)[DeliveryOutcome] =>
+  delay === undefined ? OUTCOMES[fate] : { outcome: 'queued', reason: `the bridge cannot deliver: ${delay}` };
+
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number, { isExact = true } = {}): string | undefined {
   const backlog = waiting > 0 ? `, ${isExact ? '' : 'up to '}${int(waiting)} queued` : '';

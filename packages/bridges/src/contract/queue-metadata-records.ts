@@ -20,9 +20,20 @@ export interface QueueRecord {
   /** The filters to which the session is being subscribed. Their streams must not change meanwhile. */
   readonly pending?: readonly QueuedFilter[] | undefined;
   /** The last dead letter that was resent. */
-  readonly resent?: Checkpoint | undefined;
+  readonly resent?: Resent | undefined;
   /** For a removed bridge: how many dead letters were still waiting to be resent when its queue was closed. */
   readonly deadLetters?: number | undefined;
+}
+
+export interface OffsetRange {
+  readonly from: number;
+  /** Exclusive. */
+  readonly until: number;
+}
+
+export interface Resent extends Checkpoint {
+  /** The expired dead letters before the checkpoint that were left out. */
+  readonly skipped?: readonly OffsetRange[] | undefined;
 }
 
 export interface QueuedFilter {

@@ -13,6 +13,7 @@ interface StreamSize {
   /** 0 if unlimited. */
   readonly retentionBytes: number;
   readonly logStart: number;
+  readonly logEnd: number;
   readonly messages: number;
   /** An estimate from samples. */
   readonly bytes: number | undefined;
@@ -30,6 +31,9 @@ const USABLE_SHARE = 0.9;
 const OVERHEAD_BYTES = { letter: 128, record: 32 } as const;
 /** Also the longest wait for a measurement. */
 const MEASURE_INTERVAL_MS = 1000;
+
+export const deadLetterStreamOf = (streams: readonly StreamSize[]): StreamSize | undefined =>
+  streams.find((one) => one.state === 'active' && one.topicFilter === '$refused/#');
 
 export class DeadLetterSpace {
   readonly #deps: DeadLetterSpaceDeps;
@@ -71,7 +75,7 @@ export class DeadLetterSpace {
   async #measure(): Promise<void> {
     const { clock, streams } = this.#deps;
     this.#nextMeasureMs = clock.now() + MEASURE_INTERVAL_MS;
-    const stream = (await streams()).find((one) => one.state === 'active' && one.topicFilter === '$refused/#');
+    const stream = deadLetterStreamOf(await streams());
     const { bytes = 0, messages = 0, logStart } = stream ?? {};
     const knownBytes = logStart === this.#stream?.logStart && messages > 0 ? this.#usedBytes : 0;
     this.#usedBytes = Math.max(knownBytes, bytes + messages * OVERHEAD_BYTES.record);

@@ -6,8 +6,8 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { deadLetterPrefix, deadlineOf, isInbound } from '../contract/dead-letter-format.js';
-import type { QueueRecords } from '../contract/queue-metadata-records.js';
-import { type Checkpoint, resumeOffset } from '../contract/stream-checkpoint.js';
+import type { OffsetRange, QueueRecords, Resent } from '../contract/queue-metadata-records.js';
+import { resumeOffset } from '../contract/stream-checkpoint.js';
 import type { StreamEntry } from '../contract/stream-reader-interface.js';
 import type { TopicRoutes } from '../contract/topic-routes.js';
 import { connectLocal, IGNORED, type LocalBroker, replayFrom, streamsOf, subscribeLocal } from './local-session.js';
@@ -32,20 +32,8 @@ export interface ResendOptions {
   readonly includeExpired?: boolean | undefined;
 }
 
-interface OffsetRange {
-  readonly from: number;
-  /** Exclusive. */
-  readonly until: number;
-}
-
-/** `resent` in the queue record. */
-interface Resent extends Checkpoint {
-  /** The expired dead letters before the checkpoint that were left out. */
-  readonly skipped?: readonly OffsetRange[] | undefined;
-}
-
 /** Counting is limited because an operator is waiting for the result. */
-const COUNTED_MAX = 10_000;
+export const COUNTED_MAX = 10_000;
 /** Bounds the queue record. Beyond it, expired dead letters are stored again. */
 const SKIPPED_RANGES_MAX = 64;
 
@@ -65,8 +53,13 @@ export class DeadLetterResender {
   }
 
   /** Errors: MetaError, StorageError. */
+  preview({ includeExpired = false }: ResendOptions = {}): Promise<ResendCount> {
+    return countDeadLetters(this.#name, this.#deps, { out: this.#out, includeExpired });
+  }
+
+  /** Errors: MetaError, StorageError. */
   async request({ includeExpired = false }: ResendOptions = {}): Promise<ResendCount> {
-    const count = await countDeadLetters(this.#name, this.#deps, { out: this.#out, includeExpired });
+    const count = await this.preview({ includeExpired });
     if (count.letters === 0 && !count.hasMore) return count;
     this.isRequested = true;
     this.includesExpired = includeExpired;
@@ -92,7 +85,7 @@ export async function countDeadLetters(
   { out, includeExpired = true }: ResendOptions & { readonly out?: TopicRoutes } = {},
 ): Promise<ResendCount> {
   const count = { letters: 0, unrouted: 0, expired: 0, hasMore: false };
-  for await (const letter of pending(name, deps)) {
+  for await (const letter of pendingDeadLetters(name, deps)) {
     if (isInbound(letter)) continue;
     count.hasMore = count.letters + count.unrouted + count.expired === COUNTED_MAX;
     if (count.hasMore) break;
@@ -160,14 +153,14 @@ const hasExpired = (letter: StreamEntry, clock: Clock): boolean =>
   (deadlineOf(letter) ?? Number.POSITIVE_INFINITY) <= clock.wallTime();
 
 /** Returns the dead letters after the last resent one, and the ranges of expired ones before it. */
-async function unsent(name: string, { broker, records }: DeadLetterResenderDeps) {
+async function unsent(name: string, { broker, records }: DeadLetterResenderDeps, from = 0) {
   const filter = filterOf(name);
   const read = streamsOf(broker);
   const shard = broker.admin.bridges.shardOf(filter);
   const resent: Resent = (await records.get(name))?.resent ?? { next: 0 };
   const position = shard === undefined ? undefined : await resumeOffset(resent, { filter, read });
   return {
-    fresh: position === undefined ? [] : read(filter, { position }),
+    fresh: position === undefined ? [] : read(filter, { position: Math.max(position, from) }),
     skipped: (resent.last?.shard === shard && resent.skipped) || [],
   };
 }
@@ -183,8 +176,9 @@ async function* lettersIn(
   }
 }
 
-async function* pending(name: string, deps: DeadLetterResenderDeps): AsyncGenerator<StreamEntry> {
-  const { fresh, skipped } = await unsent(name, deps);
+/** Yields the dead letters that have not been resent, except those below `from`. Errors: MetaError, StorageError. */
+export async function* pendingDeadLetters(name: string, deps: DeadLetterResenderDeps, from = 0): AsyncGenerator<StreamEntry> {
+  const { fresh, skipped } = await unsent(name, deps, from);
   yield* fresh;
-  for (const range of skipped) yield* lettersIn(range, name, deps.broker);
+  for (const range of skipped) if (range.until > from) yield* lettersIn(range, name, deps.broker);
 }

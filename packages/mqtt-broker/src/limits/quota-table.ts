@@ -241,13 +241,14 @@ export class QuotaTable implements ClientQuotaDeps {
   async list({ quota, matching = '', limit }: AccountQuery): Promise<{ total: number; accounts: AccountReport[] }> {
     const nearest = new TopK<AccountReport>(limit, (one, other) => byUrgency(one.limits[0], other.limits[0]));
     let total = 0;
+    const wanted = matching.toUpperCase();
     const offsetMs = this.clock.wallTime() - this.clock.now();
     for (const [name, { accounts }] of this.#quotas) {
       if (name !== (quota ?? name)) continue; // without `quota`, all quotas are listed
       await forEachTimeSliced(this.clock, accounts.values(), (account) => {
         const nowMs = this.clock.now();
         const searched = account.quota.per === 'all' ? name : account.name;
-        if (!searched.includes(matching) || this.#dropIfUnused(account, nowMs)) return;
+        if (!searched.toUpperCase().includes(wanted) || this.#dropIfUnused(account, nowMs)) return;
         total++;
         const limits = account.usage(nowMs, nowMs + offsetMs).sort(byUrgency);
         nearest.offer({ quota: name, account: account.name, per: account.quota.per, limits });

@@ -3,6 +3,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import { type CurrentPermissions, identityOf } from '../../access/policy-permissions.js';
 import type { EventLog } from '../../diagnostics/event-log.js';
 import { intervalRate } from '../../diagnostics/message-rate.js';
 import { TopK } from '../../diagnostics/top-k.js';
@@ -14,9 +15,11 @@ import { earliest } from '../../sessions/delivery/oldest-queued-message.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';
 import type { LinkToClient, Session } from '../../sessions/state/session.js';
 import type { RegisteredWorker } from '../../share-groups/coordinator/worker-registry.js';
-import { ALL, type BacklogPortion, NOTHING } from '../backlog/backlog.js';
+import { containing } from '../../storage/metadata/read-sorted-page.js';
+import { ALL, type BacklogPortion, NOTHING, type Owed } from '../backlog/backlog.js';
 import { BacklogCounter } from '../backlog/backlog-counter.js';
 import { recordsIn } from '../backlog/backlog-estimate.js';
+import { merged, narrowed } from '../backlog/backlog-portions.js';
 import { type BacklogDeps, backlogsOf } from '../backlog/backlogs.js';
 
 /**
@@ -34,7 +37,7 @@ export interface ClientReport {
   readonly version: ProtocolVersion | undefined;
   /** When the client connected or went offline, in Unix milliseconds. */
   readonly sinceMs: number | undefined;
-  /** The number of queued messages. */
+  /** The number of queued messages. For an offline client, it includes those that will be sent again. */
   readonly waiting: number;
   /** Unless this is true, `waiting` is an upper bound, which includes messages of other clients. */
   readonly isWaitingExact?: boolean;
@@ -54,6 +57,8 @@ export interface ClientDetails extends ClientReport {
   readonly will: Will | undefined;
   /** Undefined for an offline client. */
   readonly keepAliveSeconds: number | undefined;
+  /** @internal The messages that a connected client has been sent and has not acknowledged. */
+  readonly inflight?: number;
   /** The publish time of the oldest queued message, in Unix milliseconds. */
   readonly oldestMs: number | undefined;
   /** The large messages from and to the client that wait for the node's memory. `sinceMs` is in Unix milliseconds. */
@@ -65,7 +70,7 @@ export interface ClientDetails extends ClientReport {
 }
 
 export interface ClientsQuery {
-  /** A substring of the client id, user name or address. */
+  /** A substring of the client id, user name or address, in any case. */
   readonly matching: string;
   /** `connected` matches every state except `away`. */
   readonly state?: ClientState | 'connected' | undefined;
@@ -102,7 +107,7 @@ export interface ClientStatusQueriesDeps {
   readonly session: (clientId: string) => Session | undefined;
   readonly workers: ReadonlyMap<string, RegisteredWorker>;
   readonly replays: Pick<ReplaySubscriptions, 'oldestWaiting'>;
-  readonly log: BacklogDeps;
+  readonly log: BacklogDeps & { readonly permissions: Pick<CurrentPermissions, 'mayRead'> };
 }
 
 export class ClientStatusQueries {
@@ -117,19 +122,20 @@ export class ClientStatusQueries {
   async list(query: ClientsQuery): Promise<{ readonly total: number; readonly clients: readonly ClientReport[] }> {
     const { clock, sessions } = this.#deps;
     const { matching, state, top, after, limit } = query;
+    const isWanted = containing(matching);
     const about = this.#aboutAll();
     const first = new TopK<Found>(limit, top === undefined ? byId : (a, b) => b.amount - a.amount || byId(a, b));
     let total = 0;
     await forEachTimeSliced(clock, sessions(), (session) => {
       const hasState = state === 'connected' ? session.link !== undefined : !state || stateOf(session, about) === state;
-      if (!hasState || !matches(session, matching)) return;
+      if (!hasState || (matching !== '' && !matches(session, isWanted))) return;
       total++;
       const { clientId } = session;
       if (after !== undefined && clientId <= after) return;
       first.offer({ clientId, client: session, amount: top === undefined ? 0 : amountOf(session, top, about) });
     });
     for (const [clientId, client] of this.#deps.workers) {
-      if (![undefined, 'connected', 'now'].includes(state) || !clientId.includes(matching)) continue;
+      if (![undefined, 'connected', 'now'].includes(state) || !isWanted(clientId)) continue;
       total++;
       if (clientId > (after ?? '')) first.offer({ clientId, client, amount: 0 });
     }
@@ -142,7 +148,7 @@ export class ClientStatusQueries {
     return { total, clients };
   }
 
-  /** Counts the unsent messages, including those of replays. What exceeds the budget is estimated. Never rejects. */
+  /** Counts the messages that have yet to be sent, including those of replays. What exceeds the budget is estimated. Never rejects. */
   async countQueues(sessions: readonly Session[], budgetMs: number | undefined): Promise<Map<Session, QueueLength>> {
     const { log, clock } = this.#deps;
     if (budgetMs === undefined) return new Map();
@@ -154,9 +160,11 @@ export class ClientStatusQueries {
       // The backlog of a session costs time for each of its subscriptions.
       const isEstimated = durable !== undefined && clock.now() > deadlineMs;
       const backlogs = backlogsOf(session, log).filter(({ kind }) => kind === 'replay' || (durable && !isEstimated));
-      const portions = backlogs.flatMap((backlog) => backlog.owed(ALL).portions).filter(({ copy }) => copy === 'log');
-      const records = recordsIn(portions, log) + (isEstimated ? durable.waiting.messages : 0);
-      const inMemory = durable === undefined ? delivery.waiting.messages : 0;
+      const owed = this.#readable(session, merged(backlogs.map((backlog) => backlog.owed(ALL))));
+      const isOffline = session.link === undefined;
+      const portions = owed.portions.filter(({ copy }) => copy === 'log' || isOffline);
+      const records = recordsIn(portions, log) + (isEstimated ? estimateQueue(session).waiting : 0);
+      const inMemory = durable === undefined ? delivery.waiting.messages : isOffline ? owed.unlogged.length : 0;
       queues.push({
         session,
         portions,
@@ -174,6 +182,15 @@ export class ClientStatusQueries {
         return [session, { waiting, isWaitingExact: isExact && uncounted === 0, ...(expired > 0 && { expired }) }];
       }),
     );
+  }
+
+  /** Leaves out the messages that a partly allowed subscription skips, such as those of other customers. */
+  #readable(session: Session, owed: Owed): Owed {
+    if (owed.portions.length === 0) return owed;
+    const client = identityOf(session);
+    const mayRead = (topic: string): boolean => this.#deps.log.permissions.mayRead(client, topic) === 'allow';
+    const readsAll = [...session.subscriptions.values()].every(({ target }) => mayRead(target.filter));
+    return readsAll ? owed : narrowed(owed, mayRead);
   }
 
   /** See ClientsQuery for `countMs`. */
@@ -196,6 +213,7 @@ export class ClientStatusQueries {
         noLocal: record.noLocal,
       })),
       will: will?.will,
+      ...(link && delivery.inflight > 0 && { inflight: delivery.inflight }),
       keepAliveSeconds: link?.port.keepAliveSeconds,
       ...(payloadWaits.length > 0 && { payloadWaits }),
       oldestMs: await oldest.then(earliest, () => undefined), // storage may be unavailable
@@ -320,13 +338,12 @@ interface Found {
 
 const byId = (one: Found, other: Found): number => (one.clientId < other.clientId ? -1 : 1);
 
-function matches({ clientId, username, link }: Session, text: string): boolean {
-  if (text === '' || clientId.includes(text) || username?.includes(text)) return true;
-  return link !== undefined && addressOf(link.port.peer).includes(text);
+function matches({ clientId, username = '', link }: Session, isWanted: (text: string) => boolean): boolean {
+  return isWanted(clientId) || isWanted(username) || (link !== undefined && isWanted(addressOf(link.port.peer)));
 }
 
 function amountOf(session: Session, top: NonNullable<ClientsQuery['top']>, about: About): number {
-  return top === 'waiting' ? session.delivery.waiting.messages : (about.ratesOf(session)[top] ?? 0);
+  return top === 'waiting' ? estimateQueue(session).waiting : (about.ratesOf(session)[top] ?? 0);
 }
 
 function stateOf({ clientId, link, delivery }: Session, { losing }: About): ClientState {
@@ -337,8 +354,8 @@ function stateOf({ clientId, link, delivery }: Session, { losing }: About): Clie
 
 export type QueueLength = Pick<ClientReport, 'waiting' | 'isWaitingExact' | 'expired'>;
 
-function estimateQueue({ delivery, durable }: Session): QueueLength {
-  const waiting = delivery.waiting.messages;
+function estimateQueue({ delivery, durable, link }: Session): QueueLength {
+  const waiting = delivery.waiting.messages + (link || !durable ? 0 : durable.unacknowledged().length);
   return { waiting, isWaitingExact: waiting === 0 || durable === undefined };
 }
 

@@ -5,6 +5,7 @@
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { clientKind } from '../../access/client-kinds.js';
 import { TopK } from '../../diagnostics/top-k.js';
+import type { QueueDeadLetters } from '../../share-groups/dead-letters/queue-dead-letters.js';
 import { ALL, type Backlog, type BacklogPortion, type Includes } from './backlog.js';
 import { estimateBacklog, recordsIn } from './backlog-estimate.js';
 import { reachesBelow } from './backlog-portions.js';
@@ -34,11 +35,13 @@ const REUSE = { factor: 20, msMax: 60_000 } as const;
 
 export class BacklogRanking {
   readonly #deps: BacklogDeps;
+  readonly #letters: Pick<QueueDeadLetters, 'retriedBacklogs'>;
   #result: Promise<MeasuredBacklog[]> | undefined;
   #validUntilMs = 0;
 
-  constructor(deps: BacklogDeps) {
+  constructor(deps: BacklogDeps, letters: Pick<QueueDeadLetters, 'retriedBacklogs'>) {
     this.#deps = deps;
+    this.#letters = letters;
   }
 
   /** Returns the candidates in no particular order. Errors: StorageError. */
@@ -63,14 +66,31 @@ export class BacklogRanking {
     // By kind, so that a fleet with many small messages does not hide a queue with a few large ones.
     const longest = { session: byLength(), bridge: byLength(), queue: byLength(), group: byLength() };
     const oldest = Array.from(shards.trimmed, byCursor);
+    const queuesInLog = new Set<string>();
     await forEachTimeSliced(clock, allBacklogs(this.#deps), (backlog) => {
       const candidate = this.#candidateOf(backlog);
+      if (candidate?.kind === 'queue') queuesInLog.add(candidate.name);
       if (candidate !== undefined)
         for (const selection of [longest[candidate.kind], ...oldest]) selection.offer(candidate);
     });
     const selections = [...Object.values(longest), ...oldest];
     const selected = new Set(selections.flatMap(({ items }) => items));
     const measured = await Promise.all(Array.from(selected, (candidate) => this.#measure(candidate)));
+    // Retried dead letters belong to the backlog of their queue, but are stored outside the message shards.
+    for (const retried of this.#letters.retriedBacklogs()) {
+      const index = measured.findIndex(({ kind, name }) => kind === 'queue' && name === retried.name);
+      const [logged] = index < 0 ? [] : measured.splice(index, 1);
+      // Its part in the log was not selected, so its total is unknown.
+      if (logged === undefined && queuesInLog.has(retried.name)) continue;
+      measured.push({
+        kind: 'queue',
+        name: retried.name,
+        messages: retried.messages + (logged?.messages ?? 0),
+        bytes: retried.bytes + (logged?.bytes ?? 0),
+        isEstimated: logged?.isEstimated ?? false,
+        oldestAtMs: Math.min(retried.oldestAtMs, logged?.oldestAtMs ?? retried.oldestAtMs),
+      });
+    }
     return measured.filter(({ oldestAtMs }) => Number.isFinite(oldestAtMs));
   }
 

@@ -35,6 +35,8 @@ export type DiscardReport = Pick<Discard, 'queue' | 'cause'> &
     readonly isPersistent?: boolean;
     /** Whether an operator's change keeps discarding messages. Those share an entry per queue, like those of a limit. */
     readonly isOngoing?: boolean;
+    /** Whether an operator has reviewed these very messages, which makes their discard routine. */
+    readonly isConfirmed?: boolean;
   };
 
 /** The unwritten discards of one cause. `total` includes the queues that are not named. */
@@ -82,13 +84,21 @@ export class DiscardRecorder {
 
   record(report: DiscardReport): void {
     const { clock, isCleanSession, onDiscard } = this.#deps;
-    const { queue, cause, messages = 1, isExact = true } = report;
+    const { queue, cause, messages = 1, isExact = true, isConfirmed = false, isPersistent = isConfirmed } = report;
     if (messages === 0) return;
     const { details = DISCARD_CAUSES[cause].details, atMs = clock.wallTime() } = report;
-    const discard = { queue, cause, details, messages, isExact, isRoutine: isRoutine(cause, queue), atMs };
+    const discard = {
+      queue,
+      cause,
+      details,
+      messages,
+      isExact,
+      isRoutine: isConfirmed || isRoutine(cause, queue),
+      atMs,
+    };
     this.counts[cause] += messages;
     if (onDiscard !== undefined) this.#announce(discard);
-    if (this.#closed.signal.aborted || (discard.isRoutine && !report.isPersistent && isCleanSession(queue))) return;
+    if (this.#closed.signal.aborted || (discard.isRoutine && !isPersistent && isCleanSession(queue))) return;
     this.#addToBatch(discard, { isChange: DISCARD_CAUSES[cause].kind === 'change' && !report.isOngoing });
     this.#timer ??= clock.setTimer(
       Math.max(GATHER_MS, this.#writtenAtMs + WRITE_INTERVAL_MS - clock.now()),

@@ -32,7 +32,10 @@ export interface Discard {
   readonly messages: number;
   /** False if `messages` is an upper bound or an estimate. */
   readonly isExact: boolean;
-  /** Whether MQTT requires the discard or a client asked for it. Always false for a share group or a bridge. */
+  /**
+   * Whether MQTT requires the discard or a client asked for it. For a share group or a bridge, it is true only if an
+   * operator has dismissed dead letters.
+   */
   readonly isRoutine: boolean;
   /** In Unix milliseconds. */
   readonly atMs: number;
