@@ -9,8 +9,8 @@ test.each([
   { payload: 'open', retain: true, confirmed: undefined, isSent: true },
 ])('only deleting a retained message needs a confirmation: %j', async ({ payload, retain, confirmed, isSent }) => {
   using fetch = jest.spyOn(globalThis, 'fetch');
-  fetch.mockResolvedValue(Response.json({ delivered: 1 }));
+  fetch.mockResolvedValue(Response.json({ message: 'text' }));
   const outcome = await publishMessage({ topic: 'door', payload, qos: 1, retain }, confirmed);
-  expect(outcome).toEqual(isSent ? { published: { delivered: 1 } } : { topicToConfirm: 'door' });
-  expect(fetch).toHaveBeenCalledTimes(Number(isSent));
+  expect(outcome).toEqual(isSent ? { published: { message: 'text' } } : { topicToConfirm: 'door', preview: 'text' });
+  expect(fetch.mock.calls.map(([url]) => String(url).includes('dryRun'))).toEqual([!isSent]);
 });

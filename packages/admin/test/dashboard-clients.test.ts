@@ -1,7 +1,8 @@
 import { tmpdir } from 'node:os';
-import { expect, it } from '@jest/globals';
-import { hashPassword } from '@robustmq/mqtt-broker';
+import { expect, it, jest } from '@jest/globals';
+import { hashPassword, MqttError } from '@robustmq/mqtt-broker';
 import { runAsPlugin } from '@robustmq/mqtt-broker/internal';
+import { withUnknownOutcome } from '@robustmq/stdx/internal/unknown-outcome';
 import { formatDiagnosis } from '../src/cli/diagnostic-commands.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { DashboardFixture } from './dashboard-fixture.js';
@@ -227,7 +228,7 @@ it('"why" does not call a queue with an unacknowledged message empty', async () 
   door.disconnect();
   await api.broker.idle();
   expect((await api.why({ action: 'receive', clientId: 'door', topic: 'command' })).message).toBe(
-    'Delivery to door is delayed: it is offline.',
+    'Delivery to door is delayed: it is offline, and 1 message is queued for it.',
   );
 });
 
@@ -348,4 +349,18 @@ it('why names the limit that refused the last attempt of a client', async () => 
   expect(await advice()).toEqual([{ message: expect.stringContaining('mqtt.limits.max_sessions') }]);
   await api.broker.connect({ clientId: 'second' });
   expect(await advice()).toEqual([{ message: expect.stringContaining('mqtt.limits.max_connections') }]);
+});
+
+it.each([
+  ['was not published', (error: MqttError) => error],
+  ['may have been published', withUnknownOutcome<MqttError>],
+])('a publish to a node that is stopping says that the message %s', async (outcome, failureOf) => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const failure = failureOf(new MqttError('ENGINE_CLOSED', 'publish() to valve after close()'));
+  jest.spyOn(api.broker.broker, 'publishAndReport').mockRejectedValue(failure);
+  expect(await api.ask('/publish', { body: { topic: 'valve', payload: 'open', qos: 1 } })).toMatchObject({
+    status: 503,
+    body: { detail: `This node is stopping, and the message ${outcome}.` },
+  });
 });

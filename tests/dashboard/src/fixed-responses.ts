@@ -301,6 +301,7 @@ const MESSAGES = {
     ...DEAD_LETTER,
     payload: { data: '<img src=x onerror=alert(1)>', encoding: 'utf8', sizeBytes: 28, truncated: false },
   }),
+  'POST /queues/{name}/retry dryRun': preview('1 dead letter would return to the queue workers.'),
   'POST /queues/{name}/retry': DONE,
   'POST /queues/{name}/dismiss dryRun': {
     ...preview('2 dead letters of the queue workers would be deleted.'),

@@ -123,7 +123,10 @@ inBrowser('a bridge', () => {
     webhook.state.status = 503;
     await publish('orders/new', 'late');
     await eventually(async () => expect((await why('topic=orders/new')).checks[0].message).toContain('status 503'));
-    await shows(await operator.view('why?client=$bridge/erp&topic=orders/new'), 'the bridge cannot deliver: status 503');
+    await shows(
+      await operator.view('why?client=$bridge/erp&topic=orders/new'),
+      'the bridge cannot deliver: status 503',
+    );
     expect((await publish('orders/new', 'later')).message).toBe('Queued for 1 client.');
     const page = await operator.view('bridges');
     await button(page, 'Retry now…').click();
@@ -214,7 +217,7 @@ inBrowser('a work queue', () => {
     await sender.publishAsync('jobs/c', large, { qos: 1 });
     await operator.api('POST', '/queues/work/retry', { topicFilter: 'jobs/a' });
     await eventually(async () =>
-      expect((await operator.api('GET', '/backlogs')).items).toContainEqual(
+      expect((await operator.api('GET', '/backlogs')).backlogs).toContainEqual(
         expect.objectContaining({ name: 'work', messages: 3 }),
       ),
     );

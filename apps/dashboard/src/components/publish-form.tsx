@@ -61,8 +61,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
 const CLASSES = { delivered: '', queued: 'wait', dropped: 'lost' } as const;
 
 function ResultView({ result }: { result: PublishOutcome }): JSX.Element {
-  if ('topicToConfirm' in result)
-    return <p class="answer lost-t">An empty message deletes the retained message of this topic.</p>;
+  if ('topicToConfirm' in result) return <p class="answer lost-t">{result.preview}</p>;
   if ('error' in result) return <p class="answer lost-t">{result.error}</p>;
   const { message, subscribers } = result.published;
   return (

@@ -1,4 +1,4 @@
-import { post } from './api-client.js';
+import { dryRun, post } from './api-client.js';
 import type { PublishResult } from './api-types.js';
 
 interface Message {
@@ -11,14 +11,14 @@ interface Message {
 export type PublishOutcome =
   | { readonly published: PublishResult }
   | { readonly error: string }
-  | { readonly topicToConfirm: string };
+  | { readonly topicToConfirm: string; readonly preview: string };
 
 /** Publishes a message. One that deletes a retained message is sent only if its topic is `confirmedTopic`. */
 export async function publishMessage(message: Message, confirmedTopic?: string): Promise<PublishOutcome> {
   const { topic, payload, retain } = message;
-  if (retain && payload === '' && topic !== confirmedTopic) return { topicToConfirm: topic };
-  return await post<PublishResult>('/publish', message).then(
-    (published) => ({ published }),
-    (error: Error) => ({ error: error.message }),
-  );
+  const outcome =
+    retain && payload === '' && topic !== confirmedTopic
+      ? dryRun('POST', '/publish', message).then((preview) => ({ topicToConfirm: topic, preview: preview.message }))
+      : post<PublishResult>('/publish', message).then((published) => ({ published }));
+  return await outcome.catch((error: Error) => ({ error: error.message }));
 }

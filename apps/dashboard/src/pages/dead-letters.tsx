@@ -8,7 +8,7 @@ import { Facts } from '../components/facts-list.js';
 import { ListPages } from '../components/list-controls.js';
 import { PayloadActions, PayloadView } from '../components/payload-view.js';
 import { exactValue, Input } from '../components/submit-form.js';
-import { change, dryRun, get } from '../data/api-client.js';
+import { change, dryRun } from '../data/api-client.js';
 import type { DeadLetter, DeadLetterList, DeadLetterSummary, Preview } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route, updateQuery } from '../data/router.js';
@@ -129,19 +129,15 @@ function Actions({ name, what, selection, onDone }: ActionsProps): JSX.Element |
       onDone();
       return message;
     };
-  const previewRetry = async (): Promise<Preview> => {
-    const topicFilter = 'topicFilter' in selection ? selection.topicFilter : undefined;
-    const count =
-      'ids' in selection
-        ? selection.ids.length
-        : (await get<DeadLetterList>(LIST, { name, topicFilter, limit: 1 })).total;
-    const message = `${plural(count, 'dead letter')} would return to the queue ${name}, and start with the first attempt.`;
-    return { dryRun: true, message, wouldDelete: {} };
-  };
   if (!hasRole('operate')) return null;
   return (
     <>
-      <Confirm label={`Retry ${what}…`} preview={previewRetry} verb="Retry" act={act('/queues/{name}/retry')} />
+      <Confirm
+        label={`Retry ${what}…`}
+        preview={() => dryRun('POST', '/queues/{name}/retry', input)}
+        verb="Retry"
+        act={act('/queues/{name}/retry')}
+      />
       <Confirm
         label={`Dismiss ${what}…`}
         preview={() => dryRun('POST', '/queues/{name}/dismiss', input)}

@@ -44,7 +44,10 @@ export const bridgeCommands: readonly AdminCommand[] = [
     examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
     run: async ({ name, 'include-expired': includeExpired }, { client, report }) =>
       report(
-        await client.call((await operations()).resendDeadLetters, { name, ...(includeExpired && { includeExpired }) }),
+        await client.callConfirmed((await operations()).resendDeadLetters, {
+          name,
+          ...(includeExpired && { includeExpired }),
+        }),
       ),
   }),
   serverCommand({
@@ -53,7 +56,7 @@ export const bridgeCommands: readonly AdminCommand[] = [
     args: NAME_ARG,
     examples: [{ typed: 'bridges reject erp', does: 'continue after a long run of messages that the target rejects' }],
     run: async ({ name }, { client, report }) =>
-      report(await client.call((await operations()).rejectHeldMessages, { name })),
+      report(await client.callConfirmed((await operations()).rejectHeldMessages, { name })),
   }),
   serverCommand({
     typed: 'bridges deliver <name>',

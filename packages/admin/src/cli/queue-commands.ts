@@ -136,7 +136,7 @@ export const queueCommands: readonly AdminCommand[] = [
     flags: SELECTION_FLAGS,
     examples: [{ typed: 'queues retry workers --all', does: 'run all failed jobs again' }],
     run: async (given, { client, report }) =>
-      report(await client.call((await deadLetters()).retryDeadLetters, selectionOf(given))),
+      report(await client.callConfirmed((await deadLetters()).retryDeadLetters, selectionOf(given))),
   }),
   serverCommand({
     typed: 'queues dismiss [name] [ids..]',

@@ -123,7 +123,14 @@ function describeInput(
 }
 
 /** These were released without a dry run. A union would change their result type in generated clients. */
-const PREVIEW_EXTENDS_OUTPUT = new Set(['reloadConfiguration', 'setUser']);
+const PREVIEW_EXTENDS_OUTPUT = new Set([
+  'deleteBan',
+  'rejectHeldMessages',
+  'reloadConfiguration',
+  'resendDeadLetters',
+  'retryDeadLetters',
+  'setUser',
+]);
 
 function describeOutput(
   { name = '', status = 200, replacedOutput, output, previewOutput, isEventStream }: Route,

@@ -1,7 +1,7 @@
 // The failed jobs of queues. Requests go to the group coordinator, so that only one node holds their index.
 
 import * as z from 'zod';
-import { PAGE, topicFilter } from '../api-schemas/common-fields.js';
+import { PAGE, Preview, topicFilter } from '../api-schemas/common-fields.js';
 import { ChangedDeadLetters, DeadLetter, DeadLetterList, RetryingJobList } from '../api-schemas/index.js';
 import { deadLetterEnds } from '../peer-queries/inspection-query-schemas.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
@@ -96,6 +96,12 @@ export const retryDeadLetters = defineOperation({
   needs: 'cluster',
   input: SELECTION,
   output: ChangedDeadLetters,
+  previewOutput: ChangedDeadLetters.extend(Preview.shape),
+  preview: async (input, { cluster }) => {
+    const { count, warnings } = await change('count', input, cluster);
+    const message = `${plural(count, 'dead letter')} would return to the queue ${input.name}, and start with the first attempt.`;
+    return { message, count, wouldDelete: {}, warnings };
+  },
   run: async (input, { cluster }) => {
     const result = await change('retry', input, cluster);
     return { message: `Returned ${plural(result.count, 'dead letter')} to the queue ${input.name}.`, ...result };

@@ -1,6 +1,8 @@
 import type { Bridge } from '@robustmq/bridges';
 import type * as z from 'zod';
 import type { RETRY_BRIDGE } from './bridge-query-schemas.js';
+import type { DeliveryOutcome } from './peer-query-schemas.js';
+import { OUTCOMES } from './status-descriptions.js';
 
 /** Does nothing unless this node runs the bridge. Errors: MetaError, StorageError. */
 export async function retryBridge(
@@ -26,6 +28,17 @@ export async function previewBridge(
   return { running: running.map((one) => one.name), ...count, held: bridge?.heldMessages };
 }
 
-/** Returns why messages wait, by the client id of each bridge. Its session accepts them whatever the target does. */
-export const bridgeDelays = (bridges: readonly Bridge[]): ReadonlyMap<string, string | undefined> =>
-  new Map(bridges.map(({ name, delay }) => [`$bridge/${name}`, delay]));
+/**
+ * Returns a function that corrects the outcome for a bridge that cannot deliver. Its session accepts messages whatever
+ * the target does.
+ */
+export function withBridgeDelays(bridges: readonly Bridge[]) {
+  const delays = new Map(bridges.map(({ name, delay }) => [`$bridge/${name}`, delay]));
+  return <Receiver extends { readonly client: string; readonly fate: DeliveryOutcome }>(
+    receiver: Receiver,
+  ): Receiver => {
+    const delay = delays.get(receiver.client);
+    const isDelayed = delay !== undefined && OUTCOMES[receiver.fate].outcome !== 'dropped';
+    return isDelayed ? { ...receiver, fate: 'behind', delay } : receiver;
+  };
+}
