@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { cleanUp, connect } from '../../e2e/src/clients.js';
+import { cleanUp, connect, DASHBOARD } from '../../e2e/src/clients.js';
 import { eventually } from '../../e2e/src/eventually.js';
 import { ServerProcess } from '../../e2e/src/server-process.js';
 import { barriers, browserPath, launch } from '../src/browser.js';
@@ -139,6 +139,18 @@ inBrowser('a preview', () => {
     await eventually(async () =>
       expect(JSON.stringify(await operator.api('GET', '/losses?all=true'))).toContain('$will/valve-1'),
     );
+  });
+
+  test("of claims counts the other customer's queued messages", async () => {
+    const options = { ...DASHBOARD, clientId: 'mover-1' };
+    const mover = await device('mover', { tenant: 'green' }, options);
+    await mover.subscribeAsync('#', { qos: 1 });
+    await mover.endAsync();
+    await operator.api('POST', '/publish', { topic: 'gold/cmd', payload: 'open', qos: 1 });
+    const page = await open('access', 'mover', 'Change the claims…');
+    await dialog(page).getByLabel('Claims').fill('tenant=gold');
+    await button(page, 'Preview').click();
+    await shows(page, 'would let existing sessions get 1 queued message');
   });
 
   test('of a read-only role warns of a lockout only if no rule allows the user a topic', async () => {
