@@ -18,11 +18,13 @@ const MODULE = 'broker-commands';
 
 /**
  * What any node may load from mqtt-broker: the records in the metadata that the HTTP API and the commands manage (users,
- * access rules, bans, losses and the broker list), with their parsers and errors, and the reasons of events.
+ * access rules, bans, losses and the broker list), with their parsers and errors, and the reasons of events and of
+ * dead letters.
  */
 const RECORDS = [
   /^(access|storage\/metadata|storage\/losses)\//,
   /^protocol\/(errors|reason-codes|topic-filter|config-entry-parser|replay-position-parser|bridge-session-interface|sparkplug-topics)\.ts$/,
+  /^protocol\/(dead-letter-format|bridge-loop-detection)\.ts$/,
   /^diagnostics\/event-reasons\.ts$/,
   /^(cluster\/broker-list|sessions\/state\/json-field-validators|network\/transport\/(transport|trusted-address-set))\.ts$/,
 ];
