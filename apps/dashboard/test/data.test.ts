@@ -82,7 +82,7 @@ const take = (tree: TopicTree, items: TopicSummary[], omittedSubtopicCounts = {}
   tree.apply({ items, removedTopics, omittedSubtopicCounts, sampling: SAMPLING }, 1_000_000);
 
 describe('the topic tree', () => {
-  test('shows the rows of expanded branches, with numbers in numeric order', () => {
+  test('shows the rows of expanded branches, in numeric order unless the branch is cut', () => {
     const tree = new TopicTree();
     take(
       tree,
@@ -96,7 +96,9 @@ describe('the topic tree', () => {
         'row' in line ? `${line.level} ${line.name}` : `+${line.more}`,
       );
     expect(names([])).toEqual(['1 a', '1 b']);
-    expect(names(['a'])).toEqual(['1 a', '2 s9', '2 s10', '+7', '1 b']);
+    expect(names(['a'])).toEqual(['1 a', '2 s10', '2 s9', '+7', '1 b']);
+    take(tree, []);
+    expect(names(['a'])).toEqual(['1 a', '2 s9', '2 s10', '1 b']);
   });
 
   test('a topic with an empty first level is under an unnamed branch', () => {

@@ -358,7 +358,7 @@ it.each([
   await using api = await DashboardFixture.start();
   await api.logIn();
   const failure = failureOf(new MqttError('ENGINE_CLOSED', 'publish() to valve after close()'));
-  jest.spyOn(api.broker.broker, 'publishAndReport').mockRejectedValue(failure);
+  jest.spyOn(api.broker.running, 'publishAndReport').mockRejectedValue(failure);
   expect(await api.ask('/publish', { body: { topic: 'valve', payload: 'open', qos: 1 } })).toMatchObject({
     status: 503,
     body: { detail: `This node is stopping, and the message ${outcome}.` },

@@ -1,6 +1,7 @@
 // The steps of every change: the server's preview, a confirmation, and then the result or the refusal.
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { RequestError } from '../data/api-client.js';
 import type { Preview } from '../data/api-types.js';
 import { beginAction, showResult } from './action-notice.js';
 import { useResult } from './use-action-result.js';
@@ -82,6 +83,9 @@ export function useChange<Shown extends Preview>(onDone: (message: string, form:
 async function fieldsOf(form: HTMLFormElement): Promise<FormData> {
   for (const { type, value, labels } of form.querySelectorAll<HTMLInputElement>('input[required]'))
     if (type === 'text' && value.trim() === '')
-      throw new Error(`The field “${labels?.[0]?.textContent}” has only spaces. Enter a value.`);
+      throw new RequestError({
+        status: 400,
+        detail: `The field “${labels?.[0]?.textContent}” has only spaces. Enter a value.`,
+      });
   return new FormData(form);
 }
