@@ -259,6 +259,26 @@ describe('while a client connects', () => {
     expect(String((await (await broker.connect(ann)).receive('publish')).payload)).toBe('open');
   });
 
+  it('a released session does not pass to a user for whom the handler changes its filter', async () => {
+    const mounts = assigning({
+      authenticate: (_client, _username, _password, done) => done(null, true),
+      authorizeSubscribe: (client, asked, done) => {
+        const root = `${client.username?.split('-')[0]}/`;
+        done(null, Object.assign(asked, { topic: asked.topic.startsWith(root) ? asked.topic : root + asked.topic }));
+      },
+    });
+    await using broker = await start([mounts]);
+    const reader = await broker.connect(ann);
+    await reader.subscribe('door', { qos: 1 });
+    reader.disconnect();
+    await broker.broker.publish({ topicName: 'ann/door', payload: Buffer.from('open'), qos: 1 });
+    await broker.running.admin.sessionReleases.release({ clientId: ann.clientId });
+    const { reasonCode } = await broker.open().connect({ ...ann, username: 'bob' });
+    expect(reasonCode).toBe(ReasonCode.clientIdentifierNotValid);
+    const heir = await broker.connect({ ...ann, username: 'ann-2' });
+    expect(String((await heir.receive('publish')).payload)).toBe('open');
+  });
+
   it('a per-user rule applies to the will', async () => {
     await using broker = await start([ownTopics]);
     const codeOfWill = async (topicName: string) => {

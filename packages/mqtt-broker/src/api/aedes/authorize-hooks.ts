@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Subscription } from 'aedes';
-import type { Authorizer, ClientIdentity, Verdict } from '../../access/authorizer.js';
+import { type Authorizer, type ClientIdentity, transferred, type Verdict } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
 import type { DeniedRequest, Explanation } from '../../access/denial-cause.js';
 import { withoutPrefix } from '../../access/fail-closed-authorizer.js';
@@ -153,7 +153,10 @@ export function authorizerFor(owner: ClientOwner, find: FindClient): Authorizer 
       const verdict = callSubscribe<Verdict>(client, asked, (error, granted) => {
         // The error of a failed lookup looks like a refusal, and must not delete the session's queue.
         if (error && isAsync) throw error;
-        return error || !isSubscription(granted) ? 'deny' : 'allow';
+        if (error || !isSubscription(granted)) return 'deny';
+        // The owner's filter is the handler's own result, which it may change again. For another user, a change grants
+        // other topics than the session gets.
+        return transferred.has(request) && granted.topic !== topicFilter ? 'deny' : 'allow';
       });
       isAsync = true;
       return verdict;
