@@ -6,9 +6,11 @@ import { type Cell, cellReader } from './stored-cell.js';
 
 const PASSWORD_BYTES_MAX = 4096;
 
+/** The keys of a column of hashes. */
+const HASH_HEADER = /hash|digest|md5|sha\d|pbkdf|(?<!de|unen)crypt(?!o)/;
 /** The keys of other columns that a table of hashes has. EMQX's tables may have only `is_superuser`. */
 const HASH_TABLE_HEADER =
-  /salt$|^(pass(word)?|pwd?)?((is)?hashed|hash(type|method|function)|(hash)?algo(rithm)?|iterations)$|^issuperuser$/;
+  /salt(hex|b(ase)?64|value)?$|^(pass(word)?|pwd?)?((is)?hashed|hash(type|method|function)|(hash)?algo(rithm)?|iterations)$|^issuperuser$/;
 /** At least 128 bits in hexadecimal, or the Base64 of MD5, SHA-1, SHA-256, SHA-384 or SHA-512. */
 const DIGEST = /^([\da-f]{32,}|([\w+/-]{22}|[\w+/-]{86})==|([\w+/-]{27}|[\w+/-]{43})=|[\w+/-]{64})$/i;
 
@@ -17,7 +19,7 @@ export const HASH_ADVICE =
 
 /** Returns the header that says that column `at` may have hashes, if there is one. */
 export const hashHeaderOf = ({ cells }: CsvRow, at: number): string | undefined =>
-  cells.find((cell, i) => (i === at ? /hash|digest/i.test(cell) : HASH_TABLE_HEADER.test(keyOf(cell))));
+  cells.find((cell, i) => (i === at ? HASH_HEADER : HASH_TABLE_HEADER).test(keyOf(cell)));
 
 /** Returns a function that reads the password in column `at` of one of these rows. */
 export function passwordReader(header: CsvRow, rows: readonly CsvRow[], at: number): (row: CsvRow) => Cell {

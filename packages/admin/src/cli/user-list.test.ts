@@ -139,7 +139,7 @@ it('refuses unquoted spaces except around a claim, and reads the text form of an
   expect(() => stored('claim', 'ac\u200bme')).toThrow('list:2: the claim contains');
 });
 
-it.each(['salt', 'Password Salt', 'is_superuser', 'hash_algorithm', 'iterations'])(
+it.each(['salt', 'salt_hex', 'Password Salt', 'is_superuser', 'hash_algorithm', 'iterations'])(
   'the column %s says that a digest is no password',
   (header) => {
     const list = (password: string) => `user,password,${header}\na,${password},\n`;
@@ -147,6 +147,22 @@ it.each(['salt', 'Password Salt', 'is_superuser', 'hash_algorithm', 'iterations'
       expect(() => passwordsOf(list(digest))).toThrow(/list:2: .*is a hash.*--hash/);
     expect(passwordsOf(list('k7-river'))).toEqual(['k7-river']);
     expect(parseUserList(list('k7-river'), 'list').remark).toContain('--hash');
+  },
+);
+
+it.each(['password_sha256', 'SHA-1', 'md5', 'pbkdf2', 'encrypted_password', 'crypted_password'])(
+  'refuses a hash under the header %s',
+  (passwordColumn) => {
+    const list = `user,${passwordColumn}\na,${'0f'.repeat(32)}\n`;
+    expect(() => parseUserList(list, 'list', { passwordColumn })).toThrow(/list:2: .*is a hash.*--hash/);
+  },
+);
+
+it.each(['decrypted_password', 'unencrypted', 'crypto_key', 'shared_secret'])(
+  'accepts a hexadecimal password under the header %s',
+  (passwordColumn) => {
+    const list = `user,${passwordColumn}\na,${'0f'.repeat(32)}\n`;
+    expect(parseUserList(list, 'list', { passwordColumn }).passwords.size).toBe(1);
   },
 );
 
