@@ -27,6 +27,7 @@ import { keyOf } from '../../src/node-table/node-keys.js';
 import { NodeTable } from '../../src/node-table/node-table.js';
 import { Reloader } from '../../src/reload/reloader.js';
 import { describeSettings } from '../../src/settings/compare-settings.js';
+import { readLastSettings, writeLastSettings } from '../../src/settings/last-settings.js';
 import { SUPPLIED_KEY } from '../../src/settings/stored-settings.js';
 import { serveClients } from '../../src/start/broker/broker-role.js';
 import type { RegisteredNode } from '../../src/start/registration/node-startup.js';
@@ -678,6 +679,20 @@ it.each([
         key.startsWith('settings/') ? Promise.reject(new Error('the disk is full')) : put(key, ...rest),
       );
   expect(await serving.serve().then(() => 'serves', String)).toMatch(outcome);
+});
+
+it('records the limits with which it stands by, so that its next start recognizes a shorter one', async () => {
+  const serving = new ServingNode(await newDirectory(), [...SETTINGS, 'journal.retention=30d']);
+  const { meta } = serving;
+  await writeLastSettings(meta, { nodeId: 1, record: { hasRules: false, limits: { 'journal.retention': 1000 } } });
+  await meta.put(BROKER_KEYS.newest, Buffer.from('1'));
+  await serving.replace('one that stays');
+  const standsBy = serving.heard('node 2 is the active broker');
+  serving.serve().catch(() => {}); // it is stopped on standby
+  await standsBy;
+  await eventually(async () =>
+    expect((await readLastSettings(meta, 1))?.record.limits?.['journal.retention']).toBe(30 * 86_400_000),
+  );
 });
 
 it('needs the access rules that it has recorded as a broker of a cluster of 0.14.0', async () => {

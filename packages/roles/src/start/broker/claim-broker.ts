@@ -18,6 +18,7 @@ interface ClaimDeps {
   readonly meta: MetaRole;
   readonly registration: NodeRegistration;
   readonly brokerStreams: OwnPorts['grpc'];
+  readonly onStandby?: (() => void) | undefined;
 }
 
 /**
@@ -26,7 +27,7 @@ interface ClaimDeps {
  */
 export async function claimBroker(
   node: Node,
-  { instance, meta, registration, brokerStreams }: ClaimDeps,
+  { instance, meta, registration, brokerStreams, onStandby }: ClaimDeps,
   signal: AbortSignal,
 ): Promise<BrokerClaim> {
   const { config, directory, clock, log, tls, processId } = node;
@@ -52,7 +53,11 @@ export async function claimBroker(
       join,
       probe: (holder: HolderAddress) => liveness.ask(holder),
       onDead: (dead: number) => void revokeLeaseOfDeadNode(meta.client, dead),
-      onStandby: (reason: StandbyReason) => standby.enter(reason),
+      onStandby: (reason: StandbyReason) => {
+        const { hasStoodBy } = instance;
+        standby.enter(reason);
+        if (instance.hasStoodBy !== hasStoodBy) onStandby?.();
+      },
     };
     const claim = await BrokerClaim.take(options, deps, signal);
     standby.leave();

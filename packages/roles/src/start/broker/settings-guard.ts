@@ -82,13 +82,19 @@ export class SettingsGuard {
   }
 
   /** Records the limits of a reload, also on a standby. It waits, because a restart may follow their confirmation. */
-  async onReload({ loaded }: Candidate): Promise<void> {
+  async onReload({ loaded }: Pick<Candidate, 'loaded'>): Promise<void> {
     if (this.#found === undefined) return;
     const { record, isOwn } = this.#found;
     const limits = limitsAfter(record.limits, loaded);
     const isChanged = Object.entries(limits).some(([key, value]) => record.limits?.[key] !== value);
     // The file that another node has recorded is not the one that this node must keep.
     if (isChanged) await this.#record({ ...record, limits, ...(!isOwn && { file: undefined }) });
+  }
+
+  /** A standby may be restarted again before it has served, and must then recognize a shorter limit too. */
+  onStandby(): void {
+    const { reloader, settings } = this.#node;
+    void reloader.exclusive(() => this.onReload({ loaded: settings.requested }));
   }
 
   review(): void {
