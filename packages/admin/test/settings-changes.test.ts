@@ -255,6 +255,20 @@ it.each([
   expect(server.node.config.streams[name]?.retention_ms).toBeGreaterThan(3_600_000);
 });
 
+it('a removed table needs a confirmation to return the dead letters to their default retention', async () => {
+  await using server = await ConfiguredServer.start({ 'streams.refused': { filter: '$refused/#', retention: '365d' } });
+  const kept = result(0, /\[streams.refused]\nfilter = "\$refused\/#"\nretention = "365d"/);
+  server.write({});
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /streams.refused.retention may delete/));
+  await server.restart();
+  expect(await server.run('config export')).toEqual(kept);
+  expect(await server.run('reload')).toEqual(result(0, /streams.refused.retention keeps/));
+  expect(await server.run('config export')).toEqual(kept);
+  server.write({ confirm: ['streams.refused.retention=30d'] });
+  await server.restart();
+  expect(server.node.config.streams).toEqual({});
+});
+
 describe('A claim that no login supplies', () => {
   const withClaim = (name: string) => rules(`allow all \${claim.${name}}/#`);
   const refusal = /"tennant", which no login supplies/;

@@ -37,14 +37,12 @@ export function checkChange({ limits, running, mayWait }: Baseline, next: Loaded
   const all = limitsIn(complete.config);
   const lowerKeys = keysAtRisk(withLimits(complete, limits), complete, DELETING);
   const lower = all.filter((limit) => lowerKeys.includes(limit.key) && !isConfirmedIn(next.config, limit));
-  const heldBack = limitsIn(next.config).filter(
-    (limit) => limit.kind === 'time' && lower.some(({ key }) => key === limit.key) && mayWait(limit),
-  );
+  const heldBack = lower.filter((limit) => limit.kind === 'time' && mayWait(limit));
   const others = running ? otherRisks(running, next).filter((key) => !all.some((limit) => limit.key === key)) : [];
   return {
-    loaded: withLimits(next, valuesOf(heldBack, limits)),
+    loaded: holdBack(next, heldBack, limits),
     heldBack,
-    unconfirmed: [...lower.flatMap(({ key }) => (heldBack.some((one) => one.key === key) ? [] : key)), ...others],
+    unconfirmed: [...lower.flatMap((limit) => (heldBack.includes(limit) ? [] : limit.key)), ...others],
   };
 }
 
@@ -70,15 +68,23 @@ function otherRisks({ effective, requested }: NonNullable<Baseline['running']>, 
 function withDeadLetterStream(loaded: LoadedConfig): LoadedConfig {
   const { name, topicFilter: filter, retentionMs } = DEAD_LETTER_STREAM;
   const { config } = loaded;
-  if (Object.hasOwn(config.streams, name) || Object.values(config.streams).some((one) => one.filter === filter))
-    return loaded;
+  const hasOther = Object.values(config.streams).some((one) => one.filter.startsWith('$refused/'));
+  if (Object.hasOwn(config.streams, name) || hasOther) return loaded;
   const stream = { filter, retention_ms: retentionMs, max_bytes: 0, store: 'strict' };
-  return { ...loaded, config: { ...config, streams: { ...config.streams, [name]: stream } } };
+  return {
+    ...loaded,
+    config: { ...config, streams: { ...config.streams, [name]: stream } },
+    given: new Map(loaded.given).set(`streams.${name}.filter`, filter),
+    origins: new Map(loaded.origins).set(`streams.${name}.filter`, 'the stream of the dead letters'),
+  };
 }
 
-/** Returns the entries of `limits` for these settings. */
-export const valuesOf = (settings: readonly Limit[], limits: Limits): Limits =>
-  Object.fromEntries(Object.entries(limits).filter(([key]) => settings.some((one) => one.key === key)));
+/** Returns the settings with the confirmed values of `heldBack`. */
+export function holdBack(loaded: LoadedConfig, heldBack: readonly Limit[], confirmed: Limits): LoadedConfig {
+  const kept = Object.entries(confirmed).filter(([key]) => heldBack.some((one) => one.key === key));
+  const needsTable = heldBack.some(({ key }) => isAmong(key, [`streams.${DEAD_LETTER_STREAM.name}`]));
+  return withLimits(needsTable ? withDeadLetterStream(loaded) : loaded, Object.fromEntries(kept));
+}
 
 /**
  * Returns the confirmed limits once these settings apply. Those of a removed stream stay, because a stream that takes
