@@ -255,6 +255,17 @@ it.each([
   expect(server.node.config.streams[name]?.retention_ms).toBeGreaterThan(3_600_000);
 });
 
+it('a bridge that returns to its queue needs a confirmation for a shorter `max_age`', async () => {
+  const bridge = { url: `http://${services.address}/in`, out: ['a'] };
+  await using server = await ConfiguredServer.start({ 'bridges.erp': bridge });
+  server.write({});
+  expect(await server.run('reload')).toEqual(result(0));
+  server.write({ 'bridges.erp': { ...bridge, max_age: '1h' } });
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /bridges.erp.max_age may delete/));
+  await server.restart();
+  expect(server.node.config.bridges['erp']).not.toHaveProperty('max_age');
+});
+
 it('a removed table needs a confirmation to return the dead letters to their default retention', async () => {
   await using server = await ConfiguredServer.start({ 'streams.refused': { filter: '$refused/#', retention: '365d' } });
   const kept = result(0, /\[streams.refused]\nfilter = "\$refused\/#"\nretention = "365d"/);

@@ -87,11 +87,11 @@ export function holdBack(loaded: LoadedConfig, heldBack: readonly Limit[], confi
 }
 
 /**
- * Returns the confirmed limits once these settings apply. Those of a removed stream stay, because a stream that takes
- * its name gets its messages. A cluster can use only 1,024 names.
+ * Returns the confirmed limits once these settings apply. Those of a removed stream or bridge stay, because one that
+ * takes its name gets its messages.
  */
 export const limitsAfter = (before: Limits | undefined, loaded: LoadedConfig): Limits => ({
-  ...Object.fromEntries(Object.entries(before ?? {}).filter(([key]) => key.startsWith('streams.'))),
+  ...before,
   ...Object.fromEntries(limitsIn(withDeadLetterStream(loaded).config).map(({ key, value }) => [key, value])),
 });
 
