@@ -681,6 +681,17 @@ it.each([
   expect(await serving.serve().then(() => 'serves', String)).toMatch(outcome);
 });
 
+it('refuses a mistyped claim before it stands by, instead of at a takeover', async () => {
+  const serving = new ServingNode(await newDirectory(), [...SETTINGS, `mqtt.acl.rules=allow all \${claim.site}/#`]);
+  const { meta } = serving;
+  await new AccessStore(meta).generatePasswords(['ann'], { claimsOf: () => ({ tenant: 'acme' }) });
+  await writeLastSettings(meta, { nodeId: 1, record: { hasRules: true, claims: [], limits: {} } });
+  await meta.put(BROKER_KEYS.newest, Buffer.from('1'));
+  await serving.replace('one that stays');
+  const standsBy = serving.heard('node 2 is the active broker').then(() => 'stands by');
+  expect(await Promise.race([standsBy, serving.serve().catch(String)])).toMatch(/"site", which no login supplies/);
+});
+
 it('records the limits with which it stands by, so that its next start recognizes a shorter one', async () => {
   const serving = new ServingNode(await newDirectory(), [...SETTINGS, 'journal.retention=30d']);
   const { meta } = serving;

@@ -49,10 +49,14 @@ export class SettingsGuard {
     if (this.#found?.isOwn) await this.#record(this.#found.record);
   }
 
-  /** Holds back the shorter time limits that nobody has confirmed. After the first call, reloads do that. */
+  /**
+   * Holds back the shorter time limits that nobody has confirmed, and refuses a mistyped claim, which a standby would
+   * otherwise find only at a takeover. After the first call, reloads do both. Errors: CONFIG_INVALID, MetaError.
+   */
   async checkOwnSettings(): Promise<void> {
     const record = this.#found?.record;
     if (this.#hasCheckedOwnSettings || record?.limits === undefined) return;
+    await this.#checkClaims(record);
     this.#hasCheckedOwnSettings = true;
     const checked = await this.#node.reloader.checkStart(record.limits);
     for (const warning of describeStart(record, checked)) this.#node.log.warn(warning);
