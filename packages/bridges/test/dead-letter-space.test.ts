@@ -59,3 +59,24 @@ it('a resend needs no space for the expired dead letters before and after those 
   expect(await resend(true)).toEqual(['connected', 0, ['a', 'b', 'c', 'd', 'e']]);
   expect(await resend(true)).toEqual(['connected', 0, []]);
 });
+
+it('expired dead letters are counted once, although the stream also has those of another bridge', async () => {
+  await using two = await TwoBrokers.start({ edge: { engine: { streams: streamOf(0) } } });
+  let accepts = false;
+  const write: Sink['write'] = async (batch, work) => (accepts ? undefined : sink.write(batch, work));
+  const bridge = await two.startBridge(
+    { url: ['http://erp'], out: ['t/#'] },
+    { createSink: () => ({ ...sink, write }) },
+  );
+  const expiries = { 't/a': 3, 't/b': 3, '$refused/other/t/a': 600, 't/live': 600 };
+  for (const [topicName, messageExpiryInterval] of Object.entries(expiries)) {
+    await two.edge.broker.publish({ topicName, payload: 'reading', qos: 1, messageExpiryInterval });
+    await two.idle();
+  }
+  await two.advance(5000);
+  accepts = true;
+  await bridge.resendDeadLetters();
+  for (let step = 0; step < 6; step++) await two.advance(1000);
+  const count = async () => (await bridge.countDeadLetters())?.count;
+  expect([await count(), await count(), await count()]).toEqual([2, 2, 2]);
+});

@@ -177,8 +177,13 @@ async function* lettersIn(
 }
 
 /** Yields the dead letters that have not been resent, except those below `from`. Errors: MetaError, StorageError. */
-export async function* pendingDeadLetters(name: string, deps: DeadLetterResenderDeps, from = 0): AsyncGenerator<StreamEntry> {
+export async function* pendingDeadLetters(
+  name: string,
+  deps: DeadLetterResenderDeps,
+  from = 0,
+): AsyncGenerator<StreamEntry> {
   const { fresh, skipped } = await unsent(name, deps, from);
   yield* fresh;
-  for (const range of skipped) if (range.until > from) yield* lettersIn(range, name, deps.broker);
+  for (const range of skipped)
+    if (range.until > from) yield* lettersIn({ ...range, from: Math.max(range.from, from) }, name, deps.broker);
 }
