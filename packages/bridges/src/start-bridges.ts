@@ -273,7 +273,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   };
   const onDiscarded: OnDiscarded = (why, messages) =>
     broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages);
-  const deadLetterSpace = new DeadLetterSpace({ clock, streams: () => broker.admin.streams.list() });
+  const deadLetterSpace = new DeadLetterSpace({ clock, streams: (filter) => broker.admin.streams.list(filter) });
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;

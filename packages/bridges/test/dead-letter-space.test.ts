@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import type { Sink } from '../src/index.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
@@ -79,4 +79,13 @@ it('expired dead letters are counted once, although the stream also has those of
   for (let step = 0; step < 6; step++) await two.advance(1000);
   const count = async () => (await bridge.countDeadLetters())?.count;
   expect([await count(), await count(), await count()]).toEqual([2, 2, 2]);
+});
+
+it('a count of dead letters does not measure the other streams', async () => {
+  const streams = [...streamOf(0), { name: 'history', topicFilter: 'history/#' }];
+  await using two = await TwoBrokers.start({ edge: { engine: { streams } } });
+  const bridge = await two.startBridge({ url: ['http://erp'], out: ['t/#'] }, { createSink: () => sink });
+  const describeShard = jest.spyOn(two.edge.storage, 'describeShard');
+  expect(await bridge.countDeadLetters()).toMatchObject({ count: 0 });
+  expect(new Set(describeShard.mock.calls.map(([id]) => id)).size).toBe(1);
 });

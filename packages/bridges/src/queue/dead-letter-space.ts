@@ -9,7 +9,6 @@ import { BridgeError } from '../errors.js';
 interface StreamSize {
   readonly name: string;
   readonly state: string;
-  readonly topicFilter: string;
   /** 0 if unlimited. */
   readonly retentionBytes: number;
   readonly logStart: number;
@@ -21,7 +20,7 @@ interface StreamSize {
 
 export interface DeadLetterSpaceDeps {
   /** Errors: StorageError. */
-  readonly streams: () => Promise<readonly StreamSize[]>;
+  readonly streams: (topicFilter: string) => Promise<readonly StreamSize[]>;
   readonly clock: Clock;
 }
 
@@ -32,8 +31,8 @@ const OVERHEAD_BYTES = { letter: 128, record: 32 } as const;
 /** Also the longest wait for a measurement. */
 const MEASURE_INTERVAL_MS = 1000;
 
-export const deadLetterStreamOf = (streams: readonly StreamSize[]): StreamSize | undefined =>
-  streams.find((one) => one.state === 'active' && one.topicFilter === '$refused/#');
+export const deadLetterStreamOf = async (streams: DeadLetterSpaceDeps['streams']): Promise<StreamSize | undefined> =>
+  (await streams('$refused/#')).find((one) => one.state === 'active');
 
 export class DeadLetterSpace {
   readonly #deps: DeadLetterSpaceDeps;
@@ -75,7 +74,7 @@ export class DeadLetterSpace {
   async #measure(): Promise<void> {
     const { clock, streams } = this.#deps;
     this.#nextMeasureMs = clock.now() + MEASURE_INTERVAL_MS;
-    const stream = deadLetterStreamOf(await streams());
+    const stream = await deadLetterStreamOf(streams);
     const { bytes = 0, messages = 0, logStart } = stream ?? {};
     const knownBytes = logStart === this.#stream?.logStart && messages > 0 ? this.#usedBytes : 0;
     this.#usedBytes = Math.max(knownBytes, bytes + messages * OVERHEAD_BYTES.record);

@@ -48,8 +48,10 @@ export class DeadLetterTally {
   async #update(): Promise<WaitingDeadLetters | undefined> {
     const { broker, records } = this.#deps;
     const prefix = deadLetterPrefix(this.#name);
-    const [streams, record] = await Promise.all([broker.admin.streams.list(), records.get(this.#name)]);
-    const stream = deadLetterStreamOf(streams);
+    const [stream, record] = await Promise.all([
+      deadLetterStreamOf((filter) => broker.admin.streams.list(filter)),
+      records.get(this.#name),
+    ]);
     if (stream === undefined) return undefined;
     const { name, logStart, logEnd } = stream;
     const source = JSON.stringify([name, broker.admin.bridges.shardOf(`${prefix}#`), record?.resent]);

@@ -83,9 +83,11 @@ export class StreamQueries {
     this.#deps = deps;
   }
 
-  /** Errors: StorageError. */
-  async list(): Promise<StreamSummary[]> {
-    const all = await Promise.all(this.#deps.streamReader.streams().map((stream) => this.#summarize(stream)));
+  /** Measures all streams, or those that have exactly this filter. Errors: StorageError. */
+  async list(topicFilter?: string): Promise<StreamSummary[]> {
+    const isWanted = ({ topicFilters }: StreamInfo) => topicFilter === undefined || topicFilters[0] === topicFilter;
+    const wanted = this.#deps.streamReader.streams().filter(isWanted);
+    const all = await Promise.all(wanted.map((stream) => this.#summarize(stream)));
     return all.filter(({ state, messages }) => state === 'active' || messages > 0);
   }
 
