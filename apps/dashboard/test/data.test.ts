@@ -5,7 +5,7 @@ import { displayText } from '../src/data/payload-encoding.js';
 import { summaryOf } from '../src/data/payload-field-ranking.js';
 import { diffParts, fieldsOf, indented } from '../src/data/payload-fields.js';
 import { chartsIn } from '../src/data/pinned-charts.js';
-import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
+import { describeFound, foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
 
 const payload = (text: string): Payload => ({ data: text, encoding: 'utf8', sizeBytes: text.length, truncated: false });
 
@@ -149,6 +149,16 @@ describe('the topic tree', () => {
     take(tree, [row('a/1', { subtreeMessagesPerSecond: 1 }), row('a/2', { subtreeMessagesPerSecond: 9 }), row('a/3')]);
     take(tree, [], {}, ['a/3']);
     expect(foundLines(tree, 'messagesPerSecond').map((line) => 'row' in line && line.name)).toEqual(['a/2', 'a/1']);
+  });
+
+  test.each([
+    [false, 5, '6 topics found'],
+    [true, 5, 'At least 6 topics found'],
+    [true, 0, '1 topic found'],
+  ])('counts search results (cluster: %p, omitted: %p)', (isCluster, omitted, text) => {
+    const tree = new TopicTree();
+    take(tree, [row('a/1')], { '': omitted });
+    expect(describeFound(tree, { isCluster })).toBe(text);
   });
 });
 

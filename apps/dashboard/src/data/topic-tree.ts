@@ -1,5 +1,6 @@
 // The expanded part of the topic tree. The live stream sends new and changed rows.
 import { signal } from '@preact/signals';
+import { plural } from '../format.js';
 import { groupBy } from '../group-by.js';
 import type { StreamEvents, TopicSampling, TopicSummary } from './api-types.js';
 import { byInterest } from './payload-field-ranking.js';
@@ -146,6 +147,13 @@ export function foundLines(tree: TopicTree, sort: TopicOrder, isLaterPage = fals
     ...rows.sort(orderOf(sort, more > 0 || isLaterPage)).map((row) => ({ row, name: row.topic, level: 1 })),
     ...(more > 0 && last === undefined ? [{ more, branch: '', level: 1 }] : []),
   ];
+}
+
+/** Nodes can omit the same topics or different ones, so the server reports only the largest of their counts. */
+export function describeFound(tree: TopicTree, { isLaterPage = false, isCluster = false }): string {
+  const omitted = tree.omitted('');
+  const count = plural([...tree.rows()].length + omitted, isLaterPage ? 'more topic' : 'topic');
+  return `${isCluster && omitted > 0 ? 'At least ' : ''}${count} found`;
 }
 
 /** Returns `undefined` for the first level. The empty string is a valid parent, as in "/garden". */

@@ -14,7 +14,7 @@ import { overview } from '../data/overview.js';
 import { isDiagnostic, unitOf } from '../data/payload-field-ranking.js';
 import { type Field, PATH_SEPARATOR } from '../data/payload-fields.js';
 import { enumParam, link, route, searchText } from '../data/router.js';
-import { foundLines, isTopicName, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
+import { describeFound, foundLines, isTopicName, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
 import { type Pages, useCursors } from '../data/use-list-page.js';
 import { formatCompact, formatInteger, plural } from '../format.js';
 import { DemoOffer } from './overview.js';
@@ -149,7 +149,7 @@ interface TopicListProps {
 
 function TopicList({ lines, matching, chosen, pages, children }: TopicListProps): JSX.Element {
   const [order, sort] = sorting();
-  const found = [...tree.rows()].length + tree.omitted('');
+  const isCluster = (overview.value?.nodes.length ?? 1) > 1;
   return (
     <div class="list">
       <div class="tools">
@@ -165,7 +165,7 @@ function TopicList({ lines, matching, chosen, pages, children }: TopicListProps)
         {children}
         {matching && <ListPages list={pages} />}
         <p class="push">
-          {matching ? `${plural(found, pages.cursors.length > 0 ? 'more topic' : 'topic')} found` : <SamplingNote />}
+          {matching ? describeFound(tree, { isLaterPage: pages.cursors.length > 0, isCluster }) : <SamplingNote />}
         </p>
       </div>
       <div class="cols" aria-hidden="true">
