@@ -24,7 +24,7 @@ node=$home/lib/node
 [ -x "$node" ] || node=node
 node=${ROBUSTMQ_NODE:-$node}
 if ! command -v "$node" >/dev/null 2>&1; then
-  echo "__APP__: Node.js 20.19 or newer is needed and '$node' is not found: install it, or set ROBUSTMQ_NODE to its path" >&2
+  echo "__APP__: Node.js 20.19, or 22.3 or newer, is needed and '$node' is not found: install it, or set ROBUSTMQ_NODE to its path" >&2
   exit 69
 fi
 export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-__THREADS__}"

@@ -17,7 +17,7 @@ export function launchSettings(given, root = '/') {
   const env = { ...given, ...(isKnown && { ROBUSTMQ_MEMORY_LIMIT_MIB: String(memory) }) };
   env.UV_THREADPOOL_SIZE ||= VALUES.THREADS;
   env.MALLOC_MMAP_THRESHOLD_ ||= VALUES.MMAP_THRESHOLD;
-  if (!env.NODE_COMPILE_CACHE && isOwnDirectory(env.HOME)) env.NODE_COMPILE_CACHE = prepareCompileCache(env.HOME);
+  if (!env.NODE_COMPILE_CACHE && isPrivate(env.HOME)) env.NODE_COMPILE_CACHE = prepareCompileCache(env.HOME);
   return { options, env };
 }
 
@@ -52,10 +52,12 @@ function readIfPossible(path) {
   }
 }
 
-function isOwnDirectory(path) {
+/** Node runs the cached code of whoever can write there. */
+function isPrivate(path) {
   try {
     accessSync(path, constants.W_OK);
-    return statSync(path).uid === process.geteuid();
+    const { uid, mode } = statSync(path);
+    return uid === process.geteuid() && (mode & (constants.S_IWGRP | constants.S_IWOTH)) === 0;
   } catch {
     return false;
   }

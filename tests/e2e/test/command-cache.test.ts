@@ -133,6 +133,10 @@ describe('the bytecode of the commands', () => {
       await chmod(home, mode);
       expect(await run('version', { env: { NODE_COMPILE_CACHE: '', HOME: home } })).toMatchObject(SUCCESS);
       expect(await readdir(home)).toEqual(entries);
+      const ofExecutable = `import('${repositoryRoot}scripts/executable/launch-settings.mjs')
+        .then(({ launchSettings }) => console.log(launchSettings(process.env).env.NODE_COMPILE_CACHE ?? ''))`;
+      const { stdout } = await promisify(execFile)(process.execPath, ['--eval', ofExecutable], { env: { HOME: home } });
+      expect(stdout.includes(home)).toBe(entries.length > 0);
     },
     TIMEOUT_MS,
   );
