@@ -12,6 +12,8 @@ const TOPIC = 'connected';
 const PUBLISH_MS = 1_000;
 /** MQTT orders no messages of different publishers, and the brokers learn of an eviction at different times. */
 const OVERTAKEN_MS_MAX = 5_000;
+/** An evicted broker that reaches nobody delivers its own clients' messages until it disconnects them. */
+const CUT_OFF_MS_MAX = 15_000;
 
 interface Sent {
   readonly label: string;
@@ -67,7 +69,8 @@ export class ConnectedSubscribers {
     for (const client of this.#clients) {
       client.leave();
       const got = new Set(client.got.flatMap((label) => this.#sent.get(label) ?? []));
-      const newestMs = Math.max(...Array.from(got, ({ publishedMs }) => publishedMs));
+      const graceMs = ({ from }: Sent) => (from === client ? CUT_OFF_MS_MAX : OVERTAKEN_MS_MAX);
+      const dueMs = Math.max(...Array.from(got, (sent) => sent.publishedMs - graceMs(sent)));
       const lastOf = new Map(Array.from(got, ({ from, publishedMs }) => [from, publishedMs]));
       const subackMs = this.#subackMs.get(client) ?? Number.POSITIVE_INFINITY;
       const heard = new Set<ToldClient>();
@@ -76,7 +79,7 @@ export class ConnectedSubscribers {
         if (got.has(sent)) heard.add(from);
         if (acknowledgedMs === undefined || !(heard.has(from) || publishedMs > subackMs)) continue;
         if (got.has(sent)) this.#parts.cluster.run.count('messages for connected subscribers');
-        else if (publishedMs < (lastOf.get(from) ?? 0) || acknowledgedMs + OVERTAKEN_MS_MAX < newestMs)
+        else if (publishedMs < (lastOf.get(from) ?? 0) || acknowledgedMs < dueMs)
           throw new Error(
             `${client.clientId} stayed connected, but never got ${label} of ${from.clientId}, acknowledged at ${Math.round(acknowledgedMs)} ms`,
           );

@@ -68,7 +68,8 @@ export const FAULT_TOLERANCE: Readonly<Record<string, Scenario>> = {
   'two-of-five-nodes': exactly(layoutOf(5, 0, 5), 2, voters(2)),
   'two-of-three-replicas': exactly(layoutOf(5, 0, 3), 1, replicas(2), 'messages'),
   'two-of-three-voters': exactly(layoutOf(3, 2, 5), 1, voters(2), 'metadata'),
-  'one-of-two-replicas': exactly(layoutOf(3, 0, 2), 0, replicas(1), 'messages'),
+  // The third node replaces the lost replica, on which the reported tolerance does not count.
+  'one-of-two-replicas': exactly(layoutOf(3, 0, 2), 0, replicas(1)),
   'one-of-two-voters': exactly(layoutOf(2, 0, 1), 0, voters(1), 'metadata'),
 
   /** The seed chooses the size and the lasting faults. As many nodes fail as the cluster then tolerates. */
