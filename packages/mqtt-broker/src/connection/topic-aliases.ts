@@ -19,17 +19,23 @@ export interface AliasMemory {
   readonly connectionBytesMax: number;
 }
 
+interface Binding {
+  readonly topicName: string;
+  /** Whether it has been used since it was bound, or last spared. */
+  isUsed: boolean;
+}
+
 /**
  * The inbound topic aliases of one connection (MQTT5 §3.3.2.3.4). They do not outlive it. [MQTT-3.3.2-7]
  *
- * When memory is short, the least recently used aliases are forgotten, and only using one again closes the connection.
- * Libraries bind an alias to each new topic, even if they never use it.
+ * When memory is short, old and unused aliases are forgotten (the second-chance algorithm), and only using one again
+ * closes the connection. Libraries bind an alias to each new topic, even if they never use it.
  */
 export class TopicAliases {
   readonly #maximum: number;
   readonly #memory: AliasMemory;
-  /** The least recently used alias is first. */
-  readonly #topicNames = new Map<number, string>();
+  /** The oldest is first. */
+  readonly #bindings = new Map<number, Binding>();
   #bytes = 0;
   #hasForgotten = false;
 
@@ -40,7 +46,7 @@ export class TopicAliases {
 
   /** Called when the connection ends. */
   close(): void {
-    this.#topicNames.clear();
+    this.#bindings.clear();
     this.#grow(-this.#bytes);
   }
 
@@ -56,30 +62,32 @@ export class TopicAliases {
         clause: 'MQTT-3.3.2-9',
       });
     }
-    const isBinding = packet.topicName !== '';
-    const topicName = isBinding ? packet.topicName : this.#topicNames.get(alias);
-    if (topicName === undefined) throw this.#unknown(alias, packet);
-    this.#bind(alias, topicName);
-    return isBinding ? packet : { ...packet, topicName };
+    if (packet.topicName !== '') {
+      this.#bind(alias, packet.topicName);
+      return packet;
+    }
+    const binding = this.#bindings.get(alias);
+    if (binding === undefined) throw this.#unknown(alias, packet);
+    binding.isUsed = true;
+    return { ...packet, topicName: binding.topicName };
   }
 
   #bind(alias: number, topicName: string): void {
-    this.#unbind(alias);
-    this.#topicNames.set(alias, topicName);
-    this.#grow(bytesOf(topicName.length));
-    if (this.#fits) return;
-    this.#hasForgotten = true;
-    for (const oldest of this.#topicNames.keys()) {
-      this.#unbind(oldest);
-      if (this.#fits) return;
-    }
+    const replaced = this.#bindings.get(alias);
+    this.#grow(bytesOf(topicName.length) - (replaced ? bytesOf(replaced.topicName.length) : 0));
+    // If room must be made, the others go first.
+    this.#bindings.set(alias, { topicName, isUsed: !this.#fits });
+    if (!this.#fits) this.#makeRoom();
   }
 
-  #unbind(alias: number): void {
-    const topicName = this.#topicNames.get(alias);
-    if (topicName === undefined) return;
-    this.#topicNames.delete(alias);
-    this.#grow(-bytesOf(topicName.length));
+  #makeRoom(): void {
+    this.#hasForgotten = true;
+    for (const [alias, { topicName, isUsed }] of this.#bindings) {
+      this.#bindings.delete(alias);
+      if (isUsed) this.#bindings.set(alias, { topicName, isUsed: false });
+      else this.#grow(-bytesOf(topicName.length));
+      if (this.#fits) return;
+    }
   }
 
   get #fits(): boolean {

@@ -380,7 +380,7 @@ describe('Topic aliases', () => {
     expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.topicAliasInvalid);
   });
 
-  it('beyond 32 of the largest topics are forgotten, the least recently used first', async () => {
+  it('beyond 32 of the largest topics are forgotten, the oldest unused one first', async () => {
     await using broker = await start({ engine: { topicBytesMax: 65_535 } });
     const client = await broker.connect({ clientId: 'meter', cleanStart: false });
     const use = (topicAlias: number, topicName = '') => client.publish({ topicName, properties: { topicAlias } });
