@@ -125,7 +125,7 @@ inBrowser('a bridge', () => {
     await eventually(async () => expect((await why('topic=orders/new')).checks[0].message).toContain('status 503'));
     await shows(
       await operator.view('why?client=$bridge/erp&topic=orders/new'),
-      'the bridge cannot deliver: status 503',
+      'a failure of the bridge may delay it: status 503',
     );
     expect((await publish('orders/new', 'later')).message).toBe('Queued for 1 client.');
     const page = await operator.view('bridges');

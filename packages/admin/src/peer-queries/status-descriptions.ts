@@ -32,7 +32,9 @@ export const outcomeFor = ({
   readonly fate: DeliveryOutcome;
   readonly delay?: string | undefined;
 }): (typeof OUTCOMES)[DeliveryOutcome] =>
-  delay === undefined ? OUTCOMES[fate] : { outcome: 'queued', reason: `the bridge cannot deliver: ${delay}` };
+  delay === undefined
+    ? OUTCOMES[fate]
+    : { outcome: 'queued', reason: `a failure of the bridge may delay it: ${delay}` };
 
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number, { isExact = true } = {}): string | undefined {
