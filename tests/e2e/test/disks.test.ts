@@ -5,8 +5,7 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { systemClock } from '@robustmq/stdx/clock';
-import mqtt, { type MqttClient } from 'mqtt';
+import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
 import { freePort, ServerProcess } from '../src/server-process.js';
 
@@ -58,20 +57,8 @@ async function diskWith(text: string, disks: readonly string[]): Promise<string>
 /** The server may remove a file after it was listed. */
 const readIfThere = (path: string) => readFile(path).catch(() => '');
 
-/** Retries until the message is acknowledged, as a device would. */
-async function publishPatiently(device: MqttClient, topic: string, text: string): Promise<void> {
-  for (;;) {
-    const isTaken = await device.publishAsync(topic, text, { qos: 1 }).then(
-      () => true,
-      () => false,
-    );
-    if (isTaken) return;
-    await new Promise((resolve) => systemClock.setTimer(50, () => resolve(undefined)));
-  }
-}
-
 describe('a broker with two disks', () => {
-  it('accepts all messages again after one disk fails, and keeps its clients connected', async () => {
+  it('accepts all messages again after one disk fails, and keeps its subscribers connected', async () => {
     const scratch = await mkdtemp(join(tmpdir(), 'robustmq-disks-'));
     cleanups.push(() => rm(scratch, { recursive: true, force: true }));
     const disks = ['disk1', 'disk2'].map((name) => join(scratch, name));
@@ -95,11 +82,12 @@ describe('a broker with two disks', () => {
     const received = new Set<string>();
     dashboard.on('message', (topic, payload) => received.add(`${topic} ${payload}`));
     await dashboard.subscribeAsync('#', { qos: 1 });
-    const device = await connect(url, { clientId: 'device', protocolVersion: 5, reconnectPeriod: 0 });
-    await Promise.all(TOPICS.map((topic) => publishPatiently(device, topic, 'before')));
+    // The failure closes its connection, so that the library resends.
+    const device = await connect(url, { ...DASHBOARD, clientId: 'device', reconnectPeriod: 50 });
+    await Promise.all(TOPICS.map((topic) => device.publishAsync(topic, 'before', { qos: 1 })));
     const dying = await diskWith(`${TOPICS[0]}`, disks);
     expect(run('python3', '-c', DIE, dying)).toBe(true);
-    await Promise.all(TOPICS.map((topic) => publishPatiently(device, topic, 'after')));
+    await Promise.all(TOPICS.map((topic) => device.publishAsync(topic, 'after', { qos: 1 })));
     while (received.size < 2 * TOPICS.length) await new Promise((resolve) => dashboard.once('message', resolve));
     expect(dashboard.connected && device.connected).toBe(true);
     expect(await (await fetch(`http://${http}/health/ready`)).text()).toContain(`${join(dying, 'journal')} has failed`);
