@@ -166,12 +166,13 @@ it('QoS 0 that a full link drops is counted, and its retained value follows', as
   const line = two.cloud.openStream();
   const bridge = await two.startBridge(ROUTES, { dial: async () => line });
   await two.advance(5000);
+  const device = await two.edge.connect(); // the application's own calls would wait for the link first
   line.cork();
   for (let n = 0; n < 1000 && !bridge.shortfall?.droppedQos0Messages; n++) {
-    await two.edge.broker.publish({ topicName: 'up/flood', payload: LARGE, qos: 0 });
+    device.publish({ topicName: 'up/flood', payload: LARGE, qos: 0 });
     await two.advance(100);
   }
-  await two.edge.broker.publish({ topicName: 'up/state', payload: LARGE, retain: true, qos: 0 });
+  device.publish({ topicName: 'up/state', payload: LARGE, retain: true, qos: 0 });
   await two.advance(1000);
   expect(bridge.shortfall?.droppedQos0Messages).toBe(2);
   line.uncork();
