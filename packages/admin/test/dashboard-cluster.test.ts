@@ -97,7 +97,7 @@ it.each([
   ['user', "o'neil", "user 'o'\\''neil'"],
 ])('a diagnosis suggests the command that removes the ban of the %s %s', async (kind, value, target) => {
   const answer = { ban: `${kind} ${value}: flapping`, decision: 'allow', topic: 'a', events: [] };
-  const context = { ...clusterWith(() => false, answer), program: 'robust-server' };
+  const context = { ...clusterWith(() => false, answer), program: 'robust-server', caller: { role: 'view' } };
   const who = kind === 'client' ? { clientId: value } : { clientId: 'pump', username: value };
   for (const action of ['connect', 'publish'] as const) {
     const { recommendations } = await getDiagnosis.run({ action, topic: 'a', ...who }, context as never);

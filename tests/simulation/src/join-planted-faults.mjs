@@ -20,7 +20,7 @@ export const JOIN_PLANTED_FAULTS = [
     what: 'two nodes that join at once get the same id',
     violations: [
       /^two nodes serve with the same id/,
-      /^the cluster does not heal, .*: node \d+ is registered by another process/,
+      /^node\d exits with 69: .*: node \d+ is registered by another process/,
     ],
     file: `${JOIN}/joined-nodes.ts`,
     changes: [['when: [unchanged(JOIN_KEYS.nextId, counter)]', 'when: []']],

@@ -20,6 +20,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a stream change proceeds before all brokers have completed its current step',
     violations: [/^Error: on machine \d+, the stream of \S+ lacks /],
     from: 443,
+    timing: 5,
     file: `${CLUSTER}/stream-plan.ts`,
     changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
   },
@@ -36,7 +37,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a session that was offline when a stream was added does not read that stream',
     violations: [HISTORY.lost],
     from: 401,
-    timing: 4,
+    timing: 5,
     file: `${BROKER}/storage/log/unread-offset-tracker.ts`,
     changes: [['return since.length < ends.length ?', 'return since.length > ends.length ?']],
   },
@@ -45,6 +46,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'sessions are adopted from a broker that is not fenced yet',
     violations: [HISTORY.duplicated, HISTORY.willDuplicated],
     from: 63,
+    timing: 2,
     file: `${CLUSTER}/broker-membership.ts`,
     changes: [
       [
@@ -81,6 +83,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     violations: [HISTORY.lost, HISTORY.skipped, MEETING.lostInMove, MEETING.reordered],
     seconds: 1,
     from: 3,
+    timing: 4,
     file: `${BROKER}/storage/log/ordered-log-dispatcher.ts`,
     changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
   },
@@ -131,7 +134,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'unacknowledged messages of group members on a dead broker are not redelivered',
     violations: [HISTORY.lostByGroup],
     from: 27,
-    timing: 1,
+    timing: 3,
     file: `${BROKER}/share-groups/members/remote-members.ts`,
     changes: [
       [
@@ -169,6 +172,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'messages in flight beside a poison message become dead letters',
     violations: [/^device\d+ \d+ valid became a dead letter/],
     from: 100_005,
+    timing: 2,
     file: `${BROKER}/share-groups/jobs/delivery-failures.ts`,
     changes: [
       [
@@ -207,6 +211,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'the next coordinator of a share group repeats the QoS 2 messages that sessions have taken over',
     violations: [HISTORY.duplicated],
     from: 50_004,
+    timing: 9,
     file: `${BROKER}/share-groups/coordinator/group-coordinator.ts`,
     changes: [['if (stored !== undefined) await this.#gatherTransfers(name);', '']],
   },
@@ -223,8 +228,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'SUBACK is sent before the peers know the filter',
     violations: [/^acknowledged, and never came: .* had SUBACK before it was published/],
     seconds: 1,
-    from: 50,
-    timing: 8,
+    from: 52,
     file: `${CLUSTER}/filter-announcer.ts`,
     changes: [['this.announcing++;', 'if (peers.length > 0) return KNOWN_BY_ALL;']],
   },
@@ -324,6 +328,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     violations: [MEETING.retainedMissed],
     seconds: 1,
     from: 52,
+    timing: 3,
     file: `${BROKER}/publishing/retained/store/retained-store.ts`,
     changes: [['Promise.all([this.#awaitPeerWrites(), ', "Promise.all(['all', "]],
   },
@@ -441,7 +446,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a late acknowledgement moves the cursor of a rewound session forward again',
     violations: [/^\S+ got \S+, but not the \d+ rewound messages before it/, /^\S+ was rewound, and never got/],
     from: 10_012,
-    timing: 2,
+    timing: 5,
     seconds: 5,
     file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
     changes: [["kind: 'direct',\n        at: undefined,\n        stage: 'released',", "stage: 'released',"]],
@@ -451,7 +456,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a rewind drops an open QoS 2 handshake, so the client treats the next message with its id as a duplicate',
     violations: [/^billing \(kept, [^)]*\) never got \d+ acknowledged messages: \S+ on \S+ at QoS 2/],
     from: 10_020,
-    timing: 4,
+    timing: 2,
     seconds: 5,
     file: `${BROKER}/sessions/delivery/durable-inflight.ts`,
     changes: [

@@ -263,7 +263,7 @@ describe('while a client connects', () => {
     const mounts = assigning({
       authenticate: (_client, _username, _password, done) => done(null, true),
       authorizeSubscribe: (client, asked, done) => {
-        const root = `${client.username?.split('-')[0]}/`;
+        const root = `${Reflect.get(client, 'username').split('-')[0]}/`;
         done(null, Object.assign(asked, { topic: asked.topic.startsWith(root) ? asked.topic : root + asked.topic }));
       },
     });
