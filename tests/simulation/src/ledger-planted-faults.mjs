@@ -60,7 +60,10 @@ export const LEDGER_PLANTED_FAULTS = [
     violations: [/^exact records count \d+ messages too many: \S+ \([^)]*change filter/],
     file: `${BROKER}/share-groups/queues/queue-reconciler.ts`,
     changes: [
-      ['withNarrowing(record.narrowings ?? [], change, committed)', 'withNarrowing([], change, committed).slice(0, 0)'],
+      [
+        'if (narrowings.length + widenings.length === 0) return',
+        'if (narrowings.length + widenings.length >= 0) return',
+      ],
     ],
   },
   {

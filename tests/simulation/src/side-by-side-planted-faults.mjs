@@ -387,6 +387,11 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
         'else if (type === FrameType.removed) void 0;',
         `${CLUSTER}/cluster-facade.ts`,
       ],
+      [
+        'else if (this.#preferred?.isOpen !== true) this.#askAll(round);',
+        "else if (this.#preferred?.isOpen !== true) this.#end(round, 'confirmed');",
+        `${CLUSTER}/membership-proof.ts`,
+      ],
     ],
   },
   {
