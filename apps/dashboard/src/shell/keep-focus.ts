@@ -1,6 +1,6 @@
 /**
  * Moves the focus to the surrounding part of the page when the focused element is removed, such as the button of a
- * deleted row. Otherwise it falls to the body, and a user of the keyboard or a screen reader loses their place.
+ * deleted row. Otherwise it falls to the body, and a user of the keyboard or a screen reader starts from the top.
  */
 export function keepFocusInPage(): void {
   let path: readonly HTMLElement[] = [];
