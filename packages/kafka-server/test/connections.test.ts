@@ -95,6 +95,15 @@ describe('authentication', () => {
     await expect(server.connect().logIn('a', 'right')).rejects.toThrow('closed');
   });
 
+  it('closes a connection when a step of the clock passes the expiry of its credentials', async () => {
+    await using server = await startMemoryServer({ hooks: users({ expiresAtMs: 2e12 }) });
+    const client = server.connect();
+    expect(await client.logIn('a', 'right')).toBe(0);
+    server.mqtt.clock.setWallTime(2e12);
+    await server.mqtt.advance(1);
+    expect(client.isClosed).toBe(true);
+  });
+
   it('closes connections after a ban, the removal of the user, and the expiry of the credentials', async () => {
     await using server = await startMemoryServer({ hooks: users({ expiresAtMs: 2e12 }) });
     const { meta, clock } = server.mqtt;

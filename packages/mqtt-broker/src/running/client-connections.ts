@@ -2,7 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnSet } from '@robustmq/stdx/churn-map';
-import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced, TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { type IsStale, LOGINS_CHANGED } from '../access/login-change.js';
 import type { ResolvedBrokerOptions } from '../api/options/options.js';
@@ -45,6 +45,7 @@ export class ClientConnections {
   readonly #connectionsMax: number;
   /** The drains that wait for workers. */
   readonly #workerWatchers = new Set<(worker: Connection) => void>();
+  readonly #stopFollowingClock: (() => void) | undefined;
   #connectLimiter: ConnectLimiter;
   /** Refused connections that have not sent CONNECT yet. They are included in `all`. */
   #refusing = 0;
@@ -68,6 +69,14 @@ export class ClientConnections {
       (address, limit) => this.#countRejected(limit, address),
       socketCapacity,
     );
+    const pass = new TimeSlicedLoop<Connection>(deps.clock, {
+      items: () => this.all,
+      visit: (connection) => connection.followClock(),
+    });
+    this.#stopFollowingClock = deps.clock.steps?.onChange(() => {
+      for (const reader of this.readers) reader.followClock();
+      pass.begin();
+    });
   }
 
   get isClosing(): boolean {
@@ -121,6 +130,7 @@ export class ClientConnections {
   onClosed(): void {
     assert(this.all.size === 0, 'a closed broker must have no connections');
     assert(this.#refusing === 0, 'a closed broker must have no refused clients');
+    this.#stopFollowingClock?.();
     this.state = 'closed';
   }
 

@@ -290,6 +290,23 @@ describe('A token (attack 37)', () => {
     await broker.advance('2m');
     expect((await client.receive('disconnect')).reasonCode).toBe(0xa0);
   });
+
+  it.each([
+    ['past its expiry', 3_700, 0],
+    ['forward', 3_500, 100],
+    ['back', -100, 3_700],
+  ])('expires by the clock after a step %s [alone: hours pass]', async (_, stepSeconds, leftSeconds) => {
+    const keyFile = await newFile('key.pem', pem);
+    await using broker = await TestBroker.start({ auth: { jwt: { keyFile, algorithms: ['ES256'] } } });
+    const exp = Math.floor(broker.clock.wallTime() / 1000) + 3600;
+    const client = await broker.connect({ username: 'ann', password: await sign({ sub: 'ann', exp }) });
+    broker.clock.setWallTime((exp - 3600 + stepSeconds) * 1000);
+    if (leftSeconds > 0) await broker.advance(leftSeconds * 1000 - 1000);
+    expect(client.isOpen).toBe(true);
+    await broker.advance('1s');
+    expect(client.isOpen).toBe(false);
+    expect((await client.receive('disconnect')).reasonCode).toBe(0xa0);
+  });
 });
 
 describe('An HTTP authentication service', () => {
