@@ -25,7 +25,7 @@ import type { RelayHistory } from './mqtt/message-relay.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
 import { QoS0Budget } from './mqtt/qos0-budget.js';
 import { RetainedAttempts } from './mqtt/retained-attempts.js';
-import type { RetainedHistory } from './mqtt/retained-sync.js';
+import { type RetainedHistory, rewindRetainedSync } from './mqtt/retained-sync.js';
 import { DeadLetterSpace } from './queue/dead-letter-space.js';
 import { DeadLetterTally } from './queue/dead-letter-tally.js';
 import { clientIdOf } from './queue/local-session.js';
@@ -156,6 +156,7 @@ export async function prepareQueues(
   const prepare = async (given: QueueOptions) => {
     const { target } = (await deps.records.get(given.name)) ?? {};
     const options = { ...given, target: given.target ?? target };
+    await rewindRetainedSync(given.name, deps);
     if (await isPrepared(options, deps)) return; // do not disconnect the owner
     const successor =
       target === undefined || target === options.target ? undefined : all.find((other) => other.target === target);

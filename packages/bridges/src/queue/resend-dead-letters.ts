@@ -150,7 +150,7 @@ export async function queueDeadLetters(
 const filterOf = (name: string): string => `${deadLetterPrefix(name)}#`;
 
 const hasExpired = (letter: StreamEntry, clock: Clock): boolean =>
-  (deadlineOf(letter) ?? Number.POSITIVE_INFINITY) <= clock.wallTime();
+  (deadlineOf(letter, clock) ?? Number.POSITIVE_INFINITY) <= clock.wallTime();
 
 /** Returns the dead letters after the last resent one, and the ranges of expired ones before it. */
 async function unsent(name: string, { broker, records }: DeadLetterResenderDeps, from = 0) {

@@ -43,6 +43,11 @@ export interface BridgeSessions {
   /** Returns the publish time of the oldest message not yet sent to the session. Errors: StorageError. */
   oldestQueuedMs(clientId: string): Promise<number | undefined>;
   /**
+   * Returns a test of whether any of the messages that are queued now is still unacknowledged. It compares offsets,
+   * because timestamps have no order across a boot with a wrong clock. Errors of the test: StorageError.
+   */
+  markBacklog(clientId: string): () => Promise<boolean>;
+  /**
    * Lazily iterates over the matching retained messages that were set, or recently removed, after `sinceMs`. The
    * iterator yields undefined after a stretch of work without a result. The caller should then yield to the event loop.
    */
