@@ -45,6 +45,7 @@ export interface BridgeDeps {
   readonly deadLetters: Pick<DeadLetterTally, 'count'>;
   readonly hold?: () => RejectionHistory['hold'];
   readonly shortfall?: () => BridgeShortfall;
+  readonly originHint?: () => string | undefined;
   /** Called when this node takes over the bridge, and whenever the bridge connects or disconnects while it owns it. */
   readonly onConnectionState?: ((state: '0' | '1') => void) | undefined;
 }
@@ -127,6 +128,11 @@ export class Bridge {
 
   get shortfall(): BridgeShortfall | undefined {
     return this.#deps.shortfall?.();
+  }
+
+  /** Names the line that would trust the origins that the bridge has ignored, if there were any. */
+  get originHint(): string | undefined {
+    return this.#deps.originHint?.();
   }
 
   get busyTopic(): string | undefined {

@@ -19,6 +19,7 @@ export interface SinkSettings extends TlsFiles {
   readonly out: readonly string[];
   readonly username?: string | undefined;
   readonly password?: string | undefined;
+  readonly trust_origin?: readonly string[] | undefined;
   /** Webhook settings. */
   readonly batch?: number | undefined;
   readonly concurrency?: number | undefined;
@@ -111,7 +112,8 @@ export function createSink(
   if (settings.password !== undefined) url.password = encodeURIComponent(password);
   if (targetOf(first) === 'web server')
     return new WebhookSink({ url: url.href, batch, concurrency, headers, ...tls }, clock);
-  return new PostgresSink({ url: url.href, table, columns, reader, ...tls }, clock);
+  const trustsOrigins = Boolean(settings.trust_origin?.length);
+  return new PostgresSink({ url: url.href, table, columns, reader, trustsOrigins, ...tls }, clock);
 }
 
 function kafkaAddress(url: string): Address {

@@ -11,6 +11,7 @@ import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Bridge } from './bridge-connection-loop.js';
 import type { OnDiscarded } from './contract/bridge-stats.js';
 import { PRESETS, type Preset, presetViolation } from './contract/cloud-broker-limits.js';
+import { OriginTrust } from './contract/message-origin.js';
 import type { Sink } from './contract/sink-interface.js';
 import { TopicRoutes, unshared } from './contract/topic-routes.js';
 import { checkSink, createSink, type SinkSettings } from './create-sink.js';
@@ -86,6 +87,7 @@ export function checkBridge(settings: BridgeSettings): void {
   const shared = TopicRoutes.of(settings.out).filters.find((filter) => unshared(filter) !== filter);
   if (shared !== undefined)
     throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is allowed only in "in" routes; remove it from "out"`);
+  new OriginTrust(settings.trust_origin);
   const all = TopicRoutes.of(settings.in).filters;
   // Filters that exceed the Event Grid limits must not prevent startup. The bridge reports them when it connects.
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
@@ -272,6 +274,9 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     warnedMs.set(warning, clock.now());
     logger.warn({ bridge: name }, `a bridge is connected, but ${warning}`);
   };
+  const trust: OriginTrust = new OriginTrust(settings.trust_origin, options.out.filters, () =>
+    logger.warn({ bridge: name }, `a bridge ${trust.hint}`),
+  );
   const onDiscarded: OnDiscarded = (why, messages) =>
     broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages);
   const deadLetterSpace = new DeadLetterSpace({ clock, streams: (filter) => broker.admin.streams.list(filter) });
@@ -287,6 +292,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     resend,
     deadLetters: new DeadLetterTally(name, deps),
     hold: () => history.hold,
+    originHint: () => trust.hint,
     shortfall: () => ({
       waitingQos0Messages: urls.every(isBrokerUrl) ? qos0.waiting : undefined,
       droppedQos0Messages: qos0.dropped + (broker.admin.bridges.droppedFor?.(clientIdOf(name))?.messages ?? 0),
@@ -308,7 +314,13 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
       if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
       window = minimumWindow(history, clock);
-      const reading = { ...options, queue, out: routesOf(options.out, queue), wasRouted: wasRoutedBy(queue.replaced) };
+      const reading = {
+        ...options,
+        trust,
+        queue,
+        out: routesOf(options.out, queue),
+        wasRouted: wasRoutedBy(queue.replaced),
+      };
       const isDraining = () => bridge.isDraining;
       const session = {
         clock,

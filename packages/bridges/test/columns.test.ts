@@ -43,6 +43,25 @@ it.each([
   expect(valueIn(payload, path)).toBe(value);
 });
 
+it('a column reads the times of both sites, and the first user property of a name', () => {
+  const userProperties = [
+    ['unit', '°C'],
+    ['unit', 'K'],
+    ['a.b c', '1'],
+  ];
+  const names = ['time', 'received', 'property.unit', 'property.a.b c', 'property.Unit'];
+  const mapping = new ColumnMapping(Object.fromEntries(names.map((name) => [name, `\${${name}}`])));
+  const row = mapping.rowOf(sinkMessage('', { originAtMs: 0, properties: { userProperties } }));
+  expect(Object.values(JSON.parse(row))).toEqual([
+    '1970-01-01T00:00:00.000Z',
+    '2026-01-02T03:04:05.678Z',
+    '°C',
+    '1',
+    null,
+  ]);
+  expect(() => new ColumnMapping({ a: `\${property.}` })).toThrow('property.NAME');
+});
+
 it('a NUL byte within the text is named', () => {
   expect(() => valueIn('21.5\0left over', 'payload')).toThrow('NUL byte');
 });
@@ -51,11 +70,19 @@ it('a payload that is nested too deeply is rejected', () => {
   expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(RowConversionError);
 });
 
-it.each(['$1', '$json.a', '{json.a}', '{{ topic }}', '$(time)', `\${json.a`, `\${json.a[-1]}`, `\${json.a[*].b}`])(
-  'the column %s gets a warning',
-  (text) => {
-    expect(columnWarnings({ a: text, b: `\${1} in \${json.a[0]}`, c: '{"time": 1}', d: 'US$' })).toEqual([
-      expect.stringMatching(/^a: /),
-    ]);
-  },
-);
+it.each([
+  '$1',
+  '$json.a',
+  '{json.a}',
+  '{{ topic }}',
+  '$(time)',
+  '$received',
+  '{property.unit}',
+  `\${json.a`,
+  `\${json.a[-1]}`,
+  `\${json.a[*].b}`,
+])('the column %s gets a warning', (text) => {
+  expect(columnWarnings({ a: text, b: `\${1} in \${json.a[0]}`, c: '{"time": 1}', d: 'US$' })).toEqual([
+    expect.stringMatching(/^a: /),
+  ]);
+});

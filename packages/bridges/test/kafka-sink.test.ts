@@ -54,6 +54,25 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     kafka?.stop();
   });
 
+  it('gets the time of the origin as a header, and none of the three properties of bridges', async () => {
+    await kafka.do('create sites 1');
+    const names = ['bridge-path', 'bridge-check', 'bridge-origin', 'bridge-other', 'published-at'];
+    const properties = { userProperties: names.map((name) => [name, '1']) };
+    await write(sinkTo(['sites']), [sinkMessage('1', { topic: 'sites', properties, originAtMs: 5000 })]);
+    expect(await kafka.read('sites', 1)).toMatchObject([
+      {
+        time: Date.UTC(2026, 0, 2, 3, 4, 5, 678),
+        headers: [
+          ['bridge-other', '1'],
+          ['published-at', '1'],
+          ['mqtt-topic', 'sensors/hall/climate'],
+          ['mqtt-time', '1970-01-01T00:00:05.000Z'],
+          ['idempotency-key', 'history-7'],
+        ],
+      },
+    ]);
+  });
+
   it('gets each message as a record of its topic', async () => {
     await kafka.do('create plain 12');
     const sink = sinkTo(['plain']);
@@ -77,6 +96,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     const time = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
     const last = [
       ['mqtt-topic', 'sensors/hall/climate'],
+      ['mqtt-time', '2026-01-02T03:04:05.678Z'],
       ['idempotency-key', 'history-7'],
     ];
     expect(await kafka.read('plain', 3)).toEqual([

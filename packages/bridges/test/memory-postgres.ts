@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import type { PostgresSink } from '../src/postgres/postgres-sink.js';
+import type { IdKey } from '../src/postgres/target-table.js';
 
 type Client = Awaited<ReturnType<NonNullable<ConstructorParameters<typeof PostgresSink>[2]>>>;
 type Row = Readonly<Record<string, string>>;
@@ -30,11 +31,18 @@ export class MemoryPostgres {
     return [...this.#committed.rows.values()];
   }
 
+  /** The bridge asks for the keys that have the message id, which must be in the column `id`. */
+  get #idKeys(): IdKey[] {
+    const key = { name: CONFLICT.constraint, columns: this.#key, isReadable: true, isOwn: true };
+    return this.#key.includes('id') ? [key] : [];
+  }
+
   readonly connect = async (): Promise<Client> => {
     /** The state at BEGIN and at each savepoint, and then the current one. Empty outside a transaction. */
     let states: Tables[] = [];
     const query = async (text: string, [values]: readonly unknown[] = []) => {
       if (!this.isUp) throw new Error('Connection terminated unexpectedly');
+      if (text.includes('FROM pg_index')) return { rows: this.#idKeys };
       if (text.startsWith('BEGIN')) states = [this.#committed];
       if (text.startsWith('ROLLBACK')) states = text.startsWith('ROLLBACK TO') ? states.slice(0, -1) : [];
       const before = states.at(-1) ?? this.#committed;
@@ -56,7 +64,8 @@ export class MemoryPostgres {
     for (const row of JSON.parse(json) as Row[]) {
       const key = this.#key.map((column) => row[column]).join();
       if (!rows.has(key)) rows.set(key, row);
-      else if (!statement.includes('ON CONFLICT DO NOTHING')) throw Object.assign(new Error('duplicate key'), CONFLICT);
+      else if (!(tables.rows.has(key) && statement.includes('NOT EXISTS')))
+        throw Object.assign(new Error('duplicate key'), CONFLICT);
     }
     return { ...tables, rows };
   }

@@ -72,6 +72,10 @@ it.each([false, true])(
     await two.edge.broker.publish({ topicName: 's/a', payload: 'plain', qos: 0 });
     await two.edge.broker.publish({ topicName: 's/a', payload: 'marked', properties: { userProperties }, qos: 0 });
     await two.idle();
-    expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([undefined, userProperties]);
+    const origin = ['bridge-origin', expect.any(String)];
+    expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([
+      [origin],
+      [...userProperties, origin],
+    ]);
   },
 );

@@ -4,6 +4,8 @@ import { until } from '@robustmq/stdx/internal/waits';
 import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
+const ORIGIN = ['bridge-origin', expect.any(String)];
+
 describe('an outbound message', () => {
   it('arrives renamed, with its properties and without a publish time', async () => {
     await using two = await TwoBrokers.start();
@@ -20,11 +22,7 @@ describe('an outbound message', () => {
     expect([a?.topicName, String(a?.payload), a?.qos]).toEqual(['plant7/a', '21', 1]);
     expect(a?.properties).toMatchObject({
       contentType: 'text/plain',
-      userProperties: [
-        ['unit', 'C'],
-        ['bridge-path', 'edge'],
-        ['bridge-check', expect.any(String)],
-      ],
+      userProperties: [['unit', 'C'], ORIGIN, ['bridge-path', 'edge'], ['bridge-check', expect.any(String)]],
     });
     expect([b?.topicName, b?.qos]).toEqual(['plant7/b', 0]);
   });
@@ -42,8 +40,8 @@ describe('an outbound message', () => {
     two.isLineUp = true;
     await two.advance(60_000);
     expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([
-      [['published-at', publishedAt]],
-      [['published-at', '1']],
+      [['published-at', publishedAt], ORIGIN],
+      [['published-at', '1'], ORIGIN],
     ]);
   });
 
@@ -61,7 +59,9 @@ describe('an outbound message', () => {
       properties: { userProperties: [own] },
     });
     await two.idle();
-    expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([[['region', 'eu'], own]]);
+    expect(taken(reader).map(({ properties }) => properties?.userProperties)).toEqual([
+      [['region', 'eu'], own, ORIGIN],
+    ]);
   });
 
   it('is dropped after max_age, which a clock step does not count toward', async () => {
@@ -144,7 +144,7 @@ describe('an outbound message', () => {
       await two.edge.broker.publish({ topicName, payload, qos: 1 });
     await two.idle();
     expect(texts(there)).toEqual(['2']);
-    const letters = taken(here).map(({ topicName, properties }) => [topicName, properties?.userProperties?.at(-1)]);
+    const letters = taken(here).map(({ topicName, properties }) => [topicName, properties?.userProperties?.at(-2)]);
     expect(letters.sort()).toEqual([
       ['$refused/cloud/x/large', ['reason', 'it is too large for the remote broker']],
       ['$refused/cloud/x/secret', ['reason', 'the remote broker does not authorize it']],

@@ -71,6 +71,27 @@ describe('a webhook target', () => {
     });
   });
 
+  it('gets a traceparent only if it is valid', async () => {
+    const valid = `00-${'4b'.repeat(16)}-${'f0'.repeat(8)}-01`;
+    const invalid = [
+      valid.toUpperCase(),
+      `ff${valid.slice(2)}`,
+      valid.replaceAll('4b', '00'),
+      valid.replaceAll('f0', '00'),
+      `${valid}\r\nx: y`,
+      '',
+    ];
+    for (const value of [valid, ...invalid])
+      await write(createSink(), [sinkMessage('1', { properties: { userProperties: [['traceparent', value]] } })]);
+    expect(heard.map(({ headers }) => headers['traceparent'])).toEqual([valid, ...invalid.map(() => undefined)]);
+  });
+
+  it('gets the time of the origin, also in an array', async () => {
+    for (const batch of [1, 2]) await write(createSink({ batch }), [sinkMessage('1', { originAtMs: 5000 })]);
+    const times = [heard[0]?.headers['mqtt-time'], JSON.parse(String(heard[1]?.body))[0].time];
+    expect(times).toEqual(['1970-01-01T00:00:05.000Z', '1970-01-01T00:00:05.000Z']);
+  });
+
   it('can decode each topic from its header', async () => {
     const topics = ['Küche', 'K%C3%BCche', 'valve 50%', 'room%201', '  pump  ', 'a/😀'];
     for (const topic of topics) await write(createSink(), [sinkMessage(topic, { topic })]);

@@ -65,7 +65,12 @@ describeWith('java')('the bridge', () => {
     for (const key of keys) await publish(key, 'x');
     await expectValues('keyed', ['x', 'x', 'x', 'x']);
     for (const { key, partition, headers } of await kafka.read('keyed')) {
-      expect(headers).toEqual({ unit: 'celsius', 'mqtt-topic': key, 'idempotency-key': expect.any(String) });
+      expect(headers).toEqual({
+        unit: 'celsius',
+        'mqtt-topic': key,
+        'mqtt-time': expect.any(String),
+        'idempotency-key': expect.any(String),
+      });
       expect(partition).toBe(await kafka.run(`write keyed ${key} x`));
     }
   });
@@ -97,7 +102,11 @@ describeWith('java')('the bridge', () => {
     await kafka.run('allow expiring scram512');
     await expectValues('expiring', ['first', 'last']);
     for (const { headers } of await kafka.read('expiring'))
-      expect(headers).toEqual({ 'mqtt-topic': 'expiring', 'idempotency-key': expect.any(String) });
+      expect(headers).toEqual({
+        'mqtt-topic': 'expiring',
+        'mqtt-time': expect.any(String),
+        'idempotency-key': expect.any(String),
+      });
     expect((await lake.run('losses', 'list', '--all')).stdout).toMatch(/expiry interval passed/);
   });
 

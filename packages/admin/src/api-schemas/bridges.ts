@@ -34,6 +34,10 @@ export const BRIDGE_SHORTFALL = {
     .string()
     .optional()
     .describe('The topic whose backlog fills the memory of a webhook bridge, so that other topics wait.'),
+  originHint: z
+    .string()
+    .optional()
+    .describe('If messages of other sites have arrived on untrusted topics, the `trust_origin` that would cover them.'),
   duplicateMessagesSinceStart: z
     .number()
     .optional()

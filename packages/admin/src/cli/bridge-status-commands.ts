@@ -1,7 +1,13 @@
 // `bridges list` and `bridges check`.
 
 import { EXIT_CODES, type ExitCode, RuntimeError, secretAdvice } from '@robustmq/node-runtime';
-import { clusterBridgeProblems, clusterOrphans, describeBridge, type NodeBridges } from '@robustmq/roles';
+import {
+  clusterBridgeProblems,
+  clusterOrphans,
+  describeBridge,
+  type NodeBridges,
+  readRunningServer,
+} from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { toBridge, toOrphanedQueue } from '../operations/bridges.js';
@@ -61,8 +67,17 @@ export function allBridges(
   );
 }
 
+/** Only a running bridge sees origins. The check also works without a server, and then has no such warning. */
+async function originWarnings(name: string, { client, load }: CommandContext): Promise<string[]> {
+  const server = await readRunningServer(load().config.data_path).catch(() => undefined);
+  const report = server && (await client.report('brokers').catch(() => undefined));
+  const running = report?.bridges?.flatMap(({ bridges }) => bridges).find((bridge) => bridge.name === name);
+  return running?.originHint === undefined ? [] : [`warning: the running bridge ${running.originHint}`];
+}
+
 /** Errors: USAGE for an unknown name. */
-export async function testBridge(name: string, { load, result, remark }: CommandContext): Promise<ExitCode> {
+export async function testBridge(name: string, context: CommandContext): Promise<ExitCode> {
+  const { load, result, remark } = context;
   const { bridges } = (await withStoredConfig(load())).config;
   const settings = bridges[name];
   if (settings === undefined) {
@@ -74,6 +89,7 @@ export async function testBridge(name: string, { load, result, remark }: Command
   const { connectOnce } = await import('@robustmq/bridges');
   try {
     const findings = await connectOnce(name, settings, { clock: systemClock, clusterId: 'robustmq' });
+    findings.push(...(await originWarnings(name, context)));
     result({ name, connected: true, findings }, findings);
     return EXIT_CODES.ok;
   } catch (error) {

@@ -32,6 +32,7 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   droppedQos0MessagesSinceStart: bridge.droppedQos0MessagesSinceStart,
   heldMessages: bridge.heldMessages,
   busyTopic: bridge.busyTopic,
+  originHint: bridge.originHint,
   duplicateMessagesSinceStart: bridge.duplicateMessagesSinceStart,
   loopedMessagesSinceStart: bridge.loopedMessagesSinceStart,
   expiredMessagesSinceStart: bridge.expiredMessagesSinceStart,

@@ -8,7 +8,7 @@ import type { Reason } from './reason.js';
 import type { ReadStream } from './stream-reader-interface.js';
 
 export interface SinkMessage {
-  /** Stays the same when the bridge resends the message, or its producer does so with an idempotency key. */
+  /** Stays the same when this bridge or a trusted site resends the message, or its producer does so with a key. */
   readonly id: string;
   /** The filter of the subscription that delivered the message. */
   readonly filter: string;
@@ -22,8 +22,10 @@ export interface SinkMessage {
   readonly retain: boolean;
   /** The MQTT properties set by the publisher, such as content type and user properties. */
   readonly properties: Properties;
-  /** When the broker accepted the message, in Unix milliseconds. */
+  /** When the local broker accepted the message, in Unix milliseconds. Checkpoints and ages use only this time. */
   readonly publishedAtMs: number;
+  /** When another site first accepted it, by that site's clock. Set only for a trusted origin; see timeOf(). */
+  readonly originAtMs?: number | undefined;
   /** The offset in the stream; undefined if the topic is not in a stream. */
   readonly offset: number | undefined;
   /** The shard to which `offset` refers. Each stream has its own shard. */
@@ -33,6 +35,10 @@ export interface SinkMessage {
   /** Whether the message may have been sent to the target before. */
   readonly isRepeated?: boolean;
 }
+
+/** The time that a target gets with a message, in ISO 8601. */
+export const timeOf = ({ publishedAtMs, originAtMs = publishedAtMs }: SinkMessage): string =>
+  new Date(originAtMs).toISOString();
 
 export interface SinkWork {
   readonly signal: AbortSignal;

@@ -2,11 +2,19 @@
 // in one partition.
 
 import { type KafkaRecord, recordBytesMax } from '@robustmq/kafka-wire';
+import { withoutBridgeProperties } from '@robustmq/mqtt-broker/client/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { plural } from '@robustmq/stdx/internal/wording';
 import type { Reason } from '../contract/reason.js';
-import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
+import {
+  type Deferral,
+  type Deferrals,
+  type Sink,
+  type SinkMessage,
+  type SinkWork,
+  timeOf,
+} from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { describeTopicError } from './error-codes.js';
 import { KafkaCluster, type KafkaClusterDeps, type KafkaClusterOptions } from './kafka-cluster.js';
@@ -109,14 +117,16 @@ function outgoingOf(message: SinkMessage): Outgoing {
 
 /**
  * Builds a record. The bridge's headers come after the publisher's headers, because Kafka clients use the last header
- * with a given name. An empty retained message, which is a deletion in MQTT, becomes a tombstone.
+ * with a given name. An empty retained message, which is a deletion in MQTT, becomes a tombstone. The timestamp
+ * is the local time, because Kafka deletes records by it, and another site's clock may be wrong.
  */
-function recordOf({ id, source, payload, retain, properties, publishedAtMs }: SinkMessage): KafkaRecord {
+function recordOf(message: SinkMessage): KafkaRecord {
+  const { id, source, payload, retain, properties, publishedAtMs } = message;
   const { userProperties = [], contentType } = properties;
-  const headers: (readonly [string, string])[] = [...userProperties];
+  const headers: (readonly [string, string])[] = withoutBridgeProperties(userProperties);
   if (contentType !== undefined) headers.push(['content-type', contentType]);
   if (retain || userProperties.some(([name]) => name === 'mqtt-retain')) headers.push(['mqtt-retain', String(retain)]);
-  headers.push(['mqtt-topic', source], ['idempotency-key', id]);
+  headers.push(['mqtt-topic', source], ['mqtt-time', timeOf(message)], ['idempotency-key', id]);
   const value = retain && payload.length === 0 ? null : payload;
   return { key: Buffer.from(source), value, headers, timeMs: publishedAtMs };
 }

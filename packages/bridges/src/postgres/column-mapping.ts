@@ -1,6 +1,7 @@
 // Maps a message to a row. Each column has a template with these placeholders:
 //
-//   ${time}               when the broker accepted the message
+//   ${time}               when the message was accepted: by the site of a trusted origin, or else by this broker
+//   ${received}           when this broker accepted the message
 //   ${id}                 the message id, which identifies a repeat
 //   ${topic}              the destination topic of the route
 //   ${1}                  the value of the first wildcard in the route's filter
@@ -10,13 +11,15 @@
 //   ${json["a.b"]}        a field with an arbitrary name
 //   ${payload}            the payload as text
 //   ${bytes}              the payload, for a bytea column
+//   ${property.NAME}      the first user property with that name, as text; NULL if there is none
 //
 // A template that is a single placeholder keeps the value's type; any other template yields text. Rows are sent as
 // JSON, and PostgreSQL converts the values to the column types. Where that would change a value, as with times and
 // bytes, it is converted here.
 
 import { isUtf8 } from 'node:buffer';
-import type { SinkMessage } from '../contract/sink-interface.js';
+import { userProperty } from '@robustmq/mqtt-broker/client/internal';
+import { type SinkMessage, timeOf } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { convertTimes, STRING_OR_NUMBER } from './time-values.js';
 
@@ -33,7 +36,8 @@ const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
 const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
 /** A path step: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of the name. */
 const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;
-const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|id|topic|payload|bytes|json[\w.]*)\b(?![":])[ )}]*/;
+const MISSPELLED =
+  /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|received|id|topic|payload|bytes|json[\w.]*|property\.[\w.-]+)\b(?![":])[ )}]*/;
 const INVALID_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
 
 const BYTEA = 17;
@@ -122,17 +126,20 @@ function toText(json: string | undefined): string {
 }
 
 function placeholder(column: string, name: string): Value {
-  if (name === 'time') return ({ message }) => JSON.stringify(new Date(message.publishedAtMs).toISOString());
+  if (name === 'time') return ({ message }) => JSON.stringify(timeOf(message));
+  if (name === 'received') return ({ message }) => JSON.stringify(new Date(message.publishedAtMs).toISOString());
   if (name === 'id') return ({ message }) => JSON.stringify(message.id);
   if (name === 'topic') return ({ message }) => JSON.stringify(message.topic);
   if (name === 'payload') return ({ text }) => JSON.stringify(text);
   if (name === 'bytes') return ({ message }) => hexOf(message.payload);
   if (name === 'json') return (fields) => (fields.json === undefined ? undefined : fields.text);
   if (/^json(\.|\[[\d"'])/.test(name)) return fieldAt(name.slice('json'.length));
+  const [, property] = /^property\.(.+)$/s.exec(name) ?? [];
+  if (property !== undefined) return ({ message }) => JSON.stringify(userProperty(message.properties, property));
   if (/^[1-9]\d?$/.test(name)) return ({ message }) => JSON.stringify(message.wildcards[Number(name) - 1]);
   throw new BridgeError(
     'INVALID_COLUMN',
-    `the column ${column} has an invalid template: \${${name}} is not time, id, topic, payload, bytes, json, json.FIELD or the number of a wildcard`,
+    `the column ${column} has an invalid template: \${${name}} is not time, received, id, topic, payload, bytes, json, json.FIELD, property.NAME or the number of a wildcard`,
   );
 }
 

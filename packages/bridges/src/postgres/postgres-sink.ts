@@ -58,6 +58,8 @@ export interface PostgresOptions extends TlsFiles {
   readonly columns: Readonly<Record<string, string>>;
   /** Identifies the bridge and its cluster in the checkpoint table. */
   readonly reader: string;
+  /** Whether rows can have the times of other sites. */
+  readonly trustsOrigins?: boolean;
 }
 
 /** This sink's progress in the stream of a filter. */
@@ -107,7 +109,9 @@ export class PostgresSink implements Sink {
     try {
       await this.#table.check(client);
       await this.#checkpoints.exists(client);
-      return [`connected to the database, and ${this.#table.name} has all columns`];
+      const [partitioned] = this.#options.trustsOrigins ? await this.#table.withoutDefaultPartition(client) : [];
+      const warnings = partitioned === undefined ? [] : [noDefaultPartition(partitioned)];
+      return [`connected to the database, and ${this.#table.name} has all columns`, ...warnings];
     } finally {
       await client.end();
     }
@@ -281,6 +285,9 @@ export class PostgresSink implements Sink {
     return client;
   }
 }
+
+const noDefaultPartition = (table: string): string =>
+  `warning: ${table} has no default partition, so the rows of a site with a wrong clock can block all others: CREATE TABLE other_rows PARTITION OF ${table} DEFAULT`;
 
 /**
  * The checkpoint key for a stream that the filter used earlier. That stream's backlog may be redelivered after a crash.

@@ -40,6 +40,18 @@ export class TargetTable {
       throw new BridgeError('UNREACHED', `the user may not insert into ${this.name}: GRANT INSERT, SELECT`);
   }
 
+  /** Returns this table and its partitions, if they are partitioned and lack a default partition. Hashes need none. */
+  async withoutDefaultPartition(client: Client): Promise<string[]> {
+    const { rows } = await client.query<{ name: string }>(
+      `WITH RECURSIVE family (id) AS (
+          SELECT $1::regclass::oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id)
+        SELECT partrelid::regclass::text AS name FROM pg_partitioned_table JOIN family ON partrelid = id
+        WHERE partdefid = 0 AND partstrat <> 'h' ORDER BY partrelid`,
+      [this.name],
+    );
+    return rows.map(({ name }) => name);
+  }
+
   /** Returns the type OID of each column. It is not cached, because the table may be altered at any time. */
   async columnTypes(client: Client): Promise<number[]> {
     const found = `${client.escapeLiteral(this.name)}::regclass`; // gives a missing table its usual error

@@ -6,9 +6,10 @@
 import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
+import { userProperty } from '@robustmq/mqtt-broker/client/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import type { SinkMessage } from '../contract/sink-interface.js';
+import { type SinkMessage, timeOf } from '../contract/sink-interface.js';
 import { scanJson } from './incremental-json-validator.js';
 
 export interface WebhookRequest {
@@ -25,15 +26,20 @@ const CHUNK_BYTES = 48 * 1024;
 /** What a header cannot carry, the escape character itself, and the outer spaces, which HTTP trims. */
 const AMBIGUOUS_IN_TOPIC = /[^ -~]+|%|^ | $/gu;
 
+/** W3C Trace Context, 3.2: the version, the trace id, the parent id and the flags. Version ff and ids of 0 are invalid. */
+const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
+
 /** Builds a request with the payload as its body and the message metadata in headers. */
 export async function singleRequest(message: SinkMessage, clock: Clock): Promise<WebhookRequest> {
-  const { id, topic, payload, publishedAtMs, properties } = message;
+  const { id, topic, payload, properties } = message;
+  const traceparent = userProperty(properties, 'traceparent') ?? '';
   const headers = {
     'content-type': headerOf(properties.contentType ?? (await formatsOf([message], clock)).join()),
     'content-length': payload.length,
     'idempotency-key': `"${id}"`, // a String of RFC 8941
     'mqtt-topic': topic.replace(AMBIGUOUS_IN_TOPIC, encodeURIComponent),
-    'mqtt-time': new Date(publishedAtMs).toISOString(),
+    'mqtt-time': timeOf(message),
+    ...(TRACEPARENT.test(traceparent) && { traceparent }),
   };
   return { headers, body: () => [payload] };
 }
@@ -54,8 +60,9 @@ export async function batchRequest(batch: readonly SinkMessage[], clock: Clock):
 
 function* arrayOf(batch: readonly SinkMessage[], formats: readonly Format[]): Generator<string> {
   yield '[';
-  for (const [index, { id, topic, payload, publishedAtMs }] of batch.entries()) {
-    const known = JSON.stringify({ id, topic, time: new Date(publishedAtMs).toISOString() }).slice(0, -1);
+  for (const [index, message] of batch.entries()) {
+    const { id, topic, payload } = message;
+    const known = JSON.stringify({ id, topic, time: timeOf(message) }).slice(0, -1);
     const format = formats[index];
     const isBytes = format === 'application/octet-stream';
     const quote = format === 'application/json' ? '' : '"';

@@ -240,6 +240,7 @@ describe('Acl', () => {
     'allow all $share/g/x',
     'allow all client=a user=b x',
     'allow all user= x',
+    'allow all devices/${property.name}/#',
   ])('rejects %j as a rule', (line) => {
     expect(() => parseAclRule(line)).toThrow(/access rule/);
   });

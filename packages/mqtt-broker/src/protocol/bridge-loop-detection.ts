@@ -12,6 +12,9 @@ export const BRIDGE_PATH = 'bridge-path';
 /** The user property that names the message to which a path belongs (bridges/src/mqtt/bridge-path.ts). */
 export const BRIDGE_CHECK = 'bridge-check';
 
+/** The user property that says where and when a message was first accepted (bridges/src/contract/message-origin.ts). */
+export const BRIDGE_ORIGIN = 'bridge-origin';
+
 export type UserProperty = readonly [name: string, value: string];
 
 export type Content = Pick<PublishPacket, 'topicName' | 'payload'>;
@@ -37,16 +40,22 @@ export function keepingBridgePath(before: Content, after: Marked): Properties | 
   return { ...properties, userProperties: given.map((one) => (one === check ? renewed : one)) };
 }
 
-/** Returns the properties that a hook has left, with the path that the message had before. */
-export function restoringBridgePath(before: Marked, { properties }: Marked): Properties | undefined {
+/** Returns the properties that a hook has left, with the path and the origin that the message had before. */
+export function restoringBridgeProperties(before: Marked, { properties }: Marked): Properties | undefined {
   if (properties === before.properties) return properties;
-  const path = before.properties?.userProperties?.filter(isOfPath) ?? [];
+  const own = before.properties?.userProperties?.filter(isOfBridge) ?? [];
   const left = properties?.userProperties ?? [];
-  if (path.length === 0 || isDeepStrictEqual(left.filter(isOfPath), path)) return properties;
-  return { ...properties, userProperties: [...withoutBridgePath(left), ...path] };
+  if (own.length === 0 || isDeepStrictEqual(left.filter(isOfBridge), own)) return properties;
+  return { ...properties, userProperties: [...withoutBridgeProperties(left), ...own] };
 }
 
 const isOfPath = ([name]: UserProperty): boolean => name === BRIDGE_PATH || name === BRIDGE_CHECK;
+
+const isOfBridge = (property: UserProperty): boolean => isOfPath(property) || property[0] === BRIDGE_ORIGIN;
+
+/** Removes the path and the origin, which mean something only to a bridge. */
+export const withoutBridgeProperties = (userProperties: readonly UserProperty[]): UserProperty[] =>
+  userProperties.filter((one) => !isOfBridge(one));
 
 /** A message that is derived from another has passed no bridge yet. */
 export const withoutBridgePath = (userProperties: readonly UserProperty[]): UserProperty[] =>

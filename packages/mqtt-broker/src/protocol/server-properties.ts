@@ -3,9 +3,9 @@
 //
 //   - those of one delivery: a job's id and attempt, a replay's offset, and what a bridge is told about a message;
 //   - those of a dead letter (dead-letter-format.ts);
-//   - the path through bridges (bridge-loop-detection.ts).
+//   - the path through bridges, and the origin (bridge-loop-detection.ts).
 
-import { keepingBridgePath, type Marked, restoringBridgePath } from './bridge-loop-detection.js';
+import { keepingBridgePath, type Marked, restoringBridgeProperties } from './bridge-loop-detection.js';
 import { rejectionPropertyCount } from './dead-letter-format.js';
 import { idempotencyKeyOf, withIdempotencyKey } from './idempotency-key.js';
 import type { MessageProperties, Properties, UserProperties } from './packets.js';
@@ -26,7 +26,7 @@ export function withServerProperties(
 
 /** Returns the properties of a message that a hook has changed, with the server's own as they were before. */
 export function keepingServerProperties(before: Marked, after: Marked): Properties | undefined {
-  const properties = keepingBridgePath(before, { ...after, properties: restoringBridgePath(before, after) });
+  const properties = keepingBridgePath(before, { ...after, properties: restoringBridgeProperties(before, after) });
   const all: Counted | undefined = before.properties?.userProperties;
   if (all === undefined || properties?.userProperties === all) return properties;
   const count = Math.max(all.appendedCount ?? 0, rejectionPropertyCount(before.topicName, all));

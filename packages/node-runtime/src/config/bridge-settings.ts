@@ -136,6 +136,11 @@ const bridge = z.strictObject({
     z.boolean().prefault(true),
     'Whether to prevent loops by recording each cluster that a message passes through in the user property bridge-path. MQTT 5 only.',
   ),
+  trust_origin: setting(z.array(z.string().min(1, 'must not be empty')).max(256).optional(), {
+    description:
+      'The local topic filters on which a message keeps the id and the time that another RobustMQ site has given it, such as ["plant1/#"]. "-plant1/notes/#" excludes topics. Let only the bridges of those sites publish there. See docs/plants.md.',
+    defaultText: 'none',
+  }),
   batch: setting(
     z.int().min(1).max(1000).prefault(1),
     'Webhooks: the number of messages per request. With 1 the body is the payload; otherwise it is a JSON array.',
