@@ -1,6 +1,7 @@
 // The bridge targets other than a broker: a PostgreSQL server, and the mock Kafka cluster of librdkafka.
 
-import { join } from 'node:path';
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasKafkaMock, KafkaMock } from '../packages/bridges/test/kafka-mock.js';
 import { hasPostgres, PostgresServer } from '../packages/storage-adapter/test/postgres-server.js';
@@ -80,4 +81,12 @@ export async function startKafka(): Promise<Target | undefined> {
     },
     stop: async () => mock.stop(),
   };
+}
+
+/** Copies the server into a directory and adds the PostgreSQL client. Returns the launcher. */
+export function installWithPg(launcher: string, directory: string): string {
+  cpSync(join(launcher, '../..'), directory, { recursive: true });
+  mkdirSync(join(directory, 'node_modules'));
+  symlinkSync(resolve('packages/storage-adapter/node_modules/pg'), join(directory, 'node_modules/pg'));
+  return join(directory, 'bin/robust-server');
 }

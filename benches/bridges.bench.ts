@@ -1,8 +1,8 @@
 // Measures how a bridge sends the backlog that was queued while its target was unreachable.
 
-import { cpSync, mkdirSync, mkdtempSync, symlinkSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { startDatabase, startKafka, type Target } from './bridge-targets.js';
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { installWithPg, startDatabase, startKafka, type Target } from './bridge-targets.js';
 import { Broker, type BrokerKind, LAUNCHER, mosquitto, robustmq } from './brokers.js';
 import { CountingBroker } from './counting-broker.js';
 import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore } from './processes.js';
@@ -99,18 +99,12 @@ function numberedPayload(number: number): Buffer {
 }
 
 async function sendToTarget(target: Target, count: number, scratch: string): Promise<number> {
-  const broker = await Broker.start(robustmq(target.settings, installWithPg(mkdtempSync(join(scratch, 'server-')))));
+  const broker = await Broker.start(
+    robustmq(target.settings, installWithPg(LAUNCHER, mkdtempSync(join(scratch, 'server-')))),
+  );
   await publishAll(broker.port, { count, topic, payload: (index) => Buffer.from(`{"celsius": ${index}.5}`) });
   await target.open();
   const rate = await target.rate(count);
   await broker.remove();
   return rate;
-}
-
-/** Copies the server into a directory and adds the PostgreSQL client. Returns the launcher. */
-function installWithPg(directory: string): string {
-  cpSync(join(LAUNCHER, '../..'), directory, { recursive: true });
-  mkdirSync(join(directory, 'node_modules'));
-  symlinkSync(resolve('packages/storage-adapter/node_modules/pg'), join(directory, 'node_modules/pg'));
-  return join(directory, 'bin/robust-server');
 }

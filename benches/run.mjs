@@ -51,6 +51,7 @@ const SECTIONS = {
   backlog: 45,
   failover: 15,
   'large-clients': 60,
+  sites: 15,
 };
 /** Slow sections that run only when they are named. */
 const ON_REQUEST = [
@@ -63,6 +64,7 @@ const ON_REQUEST = [
   'wear',
   'failover',
   'large-clients',
+  'sites',
 ];
 const ROUNDS = 5;
 /** The fewest rounds whose median excludes an outlier. */
