@@ -35,6 +35,7 @@ import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../../storage/log/dispatched-offsets.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
+import type { ShardReader } from '../../storage/log/shard-reader.js';
 import type { LogPositionsDeps, OfflineIndexView } from '../../storage/log/unread-offset-tracker.js';
 import type { ResolvedEngineOptions } from '../contract/engine-options.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
@@ -58,7 +59,7 @@ export interface SessionFactoryDeps {
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
   readonly shareDispatcher: Pick<ShareDispatcher, 'deadLetterWriter'>;
-  readonly replays: Pick<ReplaySubscriptions, 'mustReadBefore'>;
+  readonly replays: Pick<ReplaySubscriptions, 'mustReadBefore' | 'readersOf'>;
   /** Returns whether all brokers have the feature `namedHandshakes`. */
   readonly namesHandshakes: () => boolean;
   readonly onCapacity: (session: Session) => void;
@@ -162,6 +163,10 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
 
   isReplayBefore(at: StoredAt): boolean {
     return this.#broker.replays.mustReadBefore(this.session, at);
+  }
+
+  replayReaders(): Iterable<ShardReader> {
+    return this.#broker.replays.readersOf(this.session);
   }
 
   onCapacity(): void {

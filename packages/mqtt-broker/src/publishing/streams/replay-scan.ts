@@ -19,6 +19,8 @@ export interface ReplayScanDeps {
   /** Whether the replay's client has capacity for a message. */
   readonly canTake: (replay: ReplayCursor) => boolean;
   readonly offer: (replay: ReplayCursor, ...read: Parameters<LogConsumer['offer']>) => 'taken' | 'refused';
+  /** How the scan takes turns with the session's other readers. */
+  readonly turns: Required<Pick<LogConsumer, 'rivals' | 'isHalfFull'>>;
   readonly onLeft: (replay: ReplayCursor, scan: ReplayScan) => void;
 }
 
@@ -103,6 +105,14 @@ export class ReplayScan implements Followed, LogConsumer {
 
   endOfRange({ offset }: UnreadRange): number | undefined {
     return offset === this.end ? this.next()?.to : undefined;
+  }
+
+  rivals(): Iterable<ShardReader> {
+    return this.#deps.turns.rivals();
+  }
+
+  isHalfFull(): boolean {
+    return this.#deps.turns.isHalfFull();
   }
 
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {

@@ -55,7 +55,7 @@ import type { StreamShards } from '../../storage/log/stream-shards.js';
 import type { UnreadRange } from '../../storage/log/unread-offset-tracker.js';
 import type { ClientRequestQueue } from '../../storage/metadata/client-request-queue.js';
 import { ReplayCursor, type ReplayFields } from './replay-cursor.js';
-import { ReplayScan } from './replay-scan.js';
+import { ReplayScan, type ReplayScanDeps } from './replay-scan.js';
 import { ShardReplays } from './shard-replays.js';
 
 export interface ReplaySubscriptionsDeps {
@@ -202,6 +202,25 @@ export class ReplaySubscriptions {
     if (clientKind(session.clientId).ordersOwnMessages || at.offset > this.#deps.endOf(at.shard)) return false;
     for (const replay of this.#lagging.get(session) ?? []) if (replay.mustReadBefore(at)) return true;
     return false;
+  }
+
+  /** Returns the readers of the session's lagging replays. Many replays are woken in passes instead of taking turns. */
+  readersOf(session: Session): ShardReader[] {
+    const lagging = this.#lagging.get(session);
+    if (lagging === undefined || lagging.size > FEW_REPLAYS) return [];
+    return [...lagging].flatMap(({ reader }) => reader ?? []);
+  }
+
+  #turnsOf(replay: ReplayCursor): ReplayScanDeps['turns'] {
+    const { session } = replay;
+    return {
+      rivals: () => {
+        if (replay.record.qos === 0) return []; // it does not use the send window
+        const own = session.durable?.readerNow();
+        return own === undefined ? this.readersOf(session) : [own, ...this.readersOf(session)];
+      },
+      isHalfFull: () => session.delivery.isHalfAssigned,
+    };
   }
 
   of(session: Session, topicFilter: string): ReplayCursor | undefined {
@@ -653,7 +672,8 @@ export class ReplaySubscriptions {
     this.#scans.set(session, scans);
     if (!scans.newest.get(shard)?.add(replay)) {
       const offer = this.#offerRead.bind(this);
-      const scan = new ReplayScan(replay, { reader, endOf, canTake, offer, onLeft: this.#onLeftScan.bind(this) });
+      const onLeft = this.#onLeftScan.bind(this);
+      const scan = new ReplayScan(replay, { reader, endOf, canTake, offer, onLeft, turns: this.#turnsOf(replay) });
       scan.add(replay);
       scans.all.add(scan);
       scans.newest.set(shard, scan);
@@ -683,6 +703,7 @@ export class ReplaySubscriptions {
         replay.shard === shard && replay.position === offset ? this.#nextRange(replay)?.to : undefined,
       offer: (message, at, nowMs) => this.#offerRead(replay, message, at, nowMs),
       moveTo: ({ offset }) => replay.moveTo(offset),
+      ...this.#turnsOf(replay),
     });
   }
 

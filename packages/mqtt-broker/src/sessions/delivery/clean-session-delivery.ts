@@ -84,6 +84,10 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     return this.#session.clientId;
   }
 
+  get isHalfAssigned(): boolean {
+    return this.capacity <= this.inflight + 1 || 2 * this.#assignedBytes > this.#deps.options.queuedBytesMax;
+  }
+
   get inflight(): number {
     return this.#window.ids.inUse;
   }

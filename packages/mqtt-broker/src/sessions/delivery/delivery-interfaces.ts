@@ -180,6 +180,8 @@ export interface SessionDelivery {
    * Like `capacity`, but for share groups and replays. It is 0 while their in-flight messages exceed the byte limit.
    */
   readonly assignmentCapacity: number;
+  /** Whether one more assignment would use the second half of the send window, or of that byte limit. */
+  readonly isHalfAssigned: boolean;
   /** Attaches a new connection, after its CONNACK has been written. */
   start(link: DeliveryLink): void;
   /**

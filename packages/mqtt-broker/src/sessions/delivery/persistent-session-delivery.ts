@@ -126,6 +126,8 @@ export interface PersistentSessionDeliveryDeps {
   readonly mayHaveBeenSent: (at: StoredAt) => boolean;
   /** Returns whether a replay has yet to read the messages before one that was restored as in flight. */
   readonly isReplayBefore: (at: StoredAt) => boolean;
+  /** Returns the readers of the session's lagging replays. */
+  readonly replayReaders: () => Iterable<ShardReader>;
   readonly onCapacity: () => void;
   /** Called when a message outside the message shards (a retained message) is acknowledged. */
   readonly onRetainedTaken: () => void;
@@ -500,6 +502,24 @@ export class PersistentSessionDelivery
   #read(): void {
     this.#reader ??= new ShardReader(this.#deps.reader, this);
     this.#reader.start();
+  }
+
+  /** Returns the reader for a replay that may have to give way to it. A scheduled read starts now. */
+  readerNow(): ShardReader | undefined {
+    if (this.#isReadScheduled && this.#canRead()) this.#read();
+    return this.#reader;
+  }
+
+  rivals(): Iterable<ShardReader> {
+    return this.#deps.replayReaders();
+  }
+
+  isHalfFull(): boolean {
+    return this.capacity <= this.inflight + 1;
+  }
+
+  get isHalfAssigned(): boolean {
+    return this.isHalfFull() || 2 * this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax;
   }
 
   beforeReading(): Promise<void> | undefined {

@@ -65,6 +65,8 @@ export class CachedPageReader {
   /** Separate, so that an outage of the storage does not hide a bug. */
   readonly #faults: RateLimitedLog;
   readonly counter: RecordCounter;
+  /** Numbers the turns of the readers (shard-reader.ts). */
+  turns = 0;
   bytesRead = 0;
   /** The approximate size of the records that filtered pages have omitted. */
   bytesOmitted = 0;

@@ -1,4 +1,10 @@
 // Reads message shards page by page for one consumer, at the consumer's pace.
+//
+// Readers that fill one send window take turns, so that a backlog delays no other topic:
+//
+//   - A reader has had its turn when it stops, if its consumer has taken a message.
+//   - A reader gives way to one that is reading and whose last turn is older, and continues when that one stops.
+//   - It does so only for the second half of the window, so a shard that does not respond stops no other.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -34,6 +40,10 @@ export interface LogConsumer {
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused';
   /** Called when everything before this position has been offered. */
   moveTo(at: StoredAt): void;
+  /** Called when a page arrives. Returns the readers that may be filling the consumer's send window too. */
+  rivals?(): Iterable<ShardReader>;
+  /** Whether one more message would use the second half of that window. */
+  isHalfFull?(): boolean;
   /** Called when reading has stopped. May call start() again. */
   readonly onIdle?: () => void;
 }
@@ -55,6 +65,10 @@ export class ShardReader {
   #isReading = false;
   #pageRecords = PAGE_RECORDS;
   #retry: Timer | undefined;
+  #lastTurn = 0;
+  #hasTaken = false;
+  /** The readers that have given way to this one. */
+  #waiting: Set<ShardReader> | undefined;
 
   constructor(reader: CachedPageReader, consumer: LogConsumer) {
     this.#reader = reader;
@@ -76,9 +90,13 @@ export class ShardReader {
     this.cancelRetry();
     this.#isReading = true;
     this.#read().then(
-      () => this.#consumer.onIdle?.(),
+      (end) => {
+        this.#startWaiting();
+        if (end === 'idle') this.#consumer.onIdle?.();
+      },
       (error: unknown) => {
-        this.#isReading = false;
+        this.#stop();
+        this.#startWaiting();
         this.#reader.onFailed(this.#consumer.consumer, error);
         this.#retry = this.#reader.clock.setTimer(RETRY_MS, () => this.start());
       },
@@ -91,7 +109,26 @@ export class ShardReader {
     this.#retry = undefined;
   }
 
-  async #read(): Promise<void> {
+  #stop(): void {
+    this.#isReading = false;
+    if (this.#hasTaken) this.#lastTurn = ++this.#reader.turns;
+    this.#hasTaken = false;
+  }
+
+  #startWaiting(): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    for (const reader of waiting ?? []) reader.start();
+  }
+
+  #rivalWithTurn(): ShardReader | undefined {
+    if (this.#lastTurn === 0) return undefined;
+    for (const rival of this.#consumer.rivals?.() ?? [])
+      if (rival.#isReading && rival.#lastTurn < this.#lastTurn) return rival;
+    return undefined;
+  }
+
+  async #read(): Promise<'idle' | 'gave way'> {
     for (let steps = 1; ; steps++) {
       // Yield, so that a long scan with few matches does not block the event loop.
       if (steps % PAGES_PER_ITERATION === 0) await new Promise<void>((go) => this.#reader.clock.setImmediate(go));
@@ -102,12 +139,13 @@ export class ShardReader {
       }
       const range = this.#consumer.next();
       // Go idle in the same tick as next() or a refusal, so that no start() call is missed.
-      if (range === undefined) this.#isReading = false;
-      if (range === undefined || (await this.#readPage(range)) === 'refused') return;
+      if (range === undefined) this.#stop();
+      const outcome = range === undefined ? 'idle' : await this.#readPage(range);
+      if (outcome !== 'taken') return outcome;
     }
   }
 
-  async #readPage(range: UnreadRange): Promise<'taken' | 'refused'> {
+  async #readPage(range: UnreadRange): Promise<'taken' | 'idle' | 'gave way'> {
     const { shard, offset: from, to } = range;
     assert(from < to, 'a range must not be empty');
     const maxRecords = Math.min(this.#pageRecords, to - from);
@@ -117,17 +155,23 @@ export class ShardReader {
     if (end === undefined) return 'taken';
     if (page.isDeleted) this.#reader.onSkipped(this.#consumer.queue, { ...range, to: Math.min(page.next, end) });
     if (page.isDeleted && this.#consumer.endOfRange(range) === undefined) return 'taken'; // the drop has moved it
+    const rival = this.#rivalWithTurn();
     let offered = 0;
     this.#pageRecords = PAGE_RECORDS;
     for (const { offset, message } of page.records.between(from, end, this.#consumer.filtersFrom?.(range))) {
       offered++;
       const at = { shard, offset };
-      if (this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
+      const givesWay = rival !== undefined && this.#consumer.isHalfFull?.() === true;
+      if (!givesWay && this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
       if (this.#consumer.keepsPage) this.#reader.keep(this.#consumer.consumer, at, page);
       this.#consumer.moveTo(at);
-      this.#isReading = false;
-      return 'refused';
+      this.#hasTaken ||= offered > 1;
+      this.#stop();
+      if (!givesWay) return 'idle';
+      rival.#waiting = (rival.#waiting ?? new Set<ShardReader>()).add(this);
+      return 'gave way';
     }
+    this.#hasTaken ||= offered > 0;
     if (offered < Math.min(PAGE_RECORDS, page.next - from) / 2)
       this.#pageRecords = Math.min(Math.max(PAGE_RECORDS, 2 * maxRecords), SPARSE_PAGE_RECORDS_MAX);
     this.#consumer.moveTo({ shard, offset: Math.min(page.next, end) });
