@@ -20,6 +20,14 @@ const EXERCISED = [
   'retries after a restart',
   'crashes by a job',
 ];
+const CLOCK_FAULTS = [
+  'boot in 1970',
+  'boot behind',
+  'boot ahead',
+  'skewed nodes',
+  'corrected while running',
+  'corrected while stopped',
+];
 
 const simulate = sharedSimulator<LedgerReport>('ledger');
 
@@ -37,6 +45,12 @@ describe('brokers with random features and an operator', () => {
     const reports = await simulate({ from: 9_000_000, seeds: 3, seconds: 10 });
     expect(violationsOf(reports)).toEqual([]);
     expect(reports.some(({ calls }) => (calls['omitted'] ?? 0) > 0)).toBe(true);
+  });
+
+  it('account for them, and end nothing early or late, with wrong clocks', async () => {
+    const reports = await simulate({ from: 900_000, seeds: 10, seconds: 1 });
+    expect(violationsOf(reports)).toEqual([]);
+    expect(CLOCK_FAULTS.filter((name) => !reports.some(({ calls }) => calls[name]))).toEqual([]);
   });
 
   it('account for them under quotas that delay and refuse messages', async () => {

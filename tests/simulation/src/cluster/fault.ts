@@ -37,6 +37,8 @@ export interface Fault {
   readonly weight?: number;
   readonly needsJoin?: boolean;
   readonly needsIdenticalNodes?: boolean;
+  /** Whether the last release fails it. */
+  readonly needsOneRelease?: boolean;
   /** Runs before the cluster forms. */
   readonly install?: (site: Pick<Site, 'cluster' | 'node'>) => unknown;
   /** Runs on the healthy cluster, before the faults that overlap this one. */

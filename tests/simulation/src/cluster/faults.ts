@@ -15,6 +15,10 @@ import { LOOKUP_MS } from './runtime/machine.js';
 import { overloadNarrowLinks, shapeLinks } from './slow-links.js';
 
 const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** They exceed the expiry of the clients' sessions. */
+const AHEAD_MS = [2 * DAY_MS, 3_300 * DAY_MS];
+const BEHIND_MS = [-HOUR_MS / 2, -2 * DAY_MS, -90 * DAY_MS];
 const SLOW_LOOKUP_MS = 5_000;
 /** How much later than its clients the peers of a resumed machine are heard, as during TCP's backoff. */
 const BACKOFF_MS = 100;
@@ -86,6 +90,27 @@ const atStart =
   };
 
 const clockError = (ms: number) => (site: Site) => change(site.node.machine, { wallOffsetMs: ms });
+
+/** The machines boot with one of the errors. It is corrected while they run, or while they are off. */
+const bootingWith =
+  (errorsMs: readonly number[], which: 'one' | 'all'): Fault['begin'] =>
+  ({ cluster, node, prng }) => {
+    const nodes = which === 'all' ? [...cluster.nodes] : [node];
+    const wallOffsetMs = prng.pick(errorsMs);
+    const restart = () => {
+      for (const start of nodes.map((one) => one.hold('power cut'))) start();
+    };
+    cluster.run.tell(node.name, `the error is ${wallOffsetMs / HOUR_MS} h`);
+    const corrections = nodes.map(({ machine }) => change(machine, { wallOffsetMs }));
+    restart();
+    return () => {
+      for (const correct of corrections) correct();
+      if (prng.chance(0.5)) return;
+      cluster.run.tell(node.name, 'the clock is corrected during a restart');
+      restart();
+    };
+  };
+
 const slowLookups = ({ node }: Site) => change(node.machine, { lookups: { ms: SLOW_LOOKUP_MS } });
 
 export const FAULTS = {
@@ -213,7 +238,17 @@ export const FAULTS = {
   // Clocks
   'clock ahead': { kind: 'failure', isReported: comparesClocks, begin: clockError(HOUR_MS) },
   'clock behind': { kind: 'failure', isReported: comparesClocks, begin: clockError(-HOUR_MS) },
-  'clock unset at boot': { kind: 'failure', begin: atStart(clockError(-Date.UTC(2025, 11, 31))) },
+  'clock unset at boot': {
+    kind: 'failure',
+    begin: atStart((site) => clockError(DAY_MS - site.node.machine.wallTime())(site)),
+  },
+  'clock ahead at boot': { kind: 'other', needsOneRelease: true, begin: bootingWith(AHEAD_MS, 'one') },
+  'clock behind at boot': { kind: 'other', needsOneRelease: true, begin: bootingWith(BEHIND_MS, 'one') },
+  'all clocks wrong at boot': {
+    kind: 'other',
+    needsOneRelease: true,
+    begin: bootingWith([...AHEAD_MS, ...BEHIND_MS], 'all'),
+  },
 
   // The commands of the manual
   'stop --when-safe': { kind: 'other', begin: operator.stopWhenSafe },

@@ -1,7 +1,6 @@
 // The machines of the ledger and of the order checks as whole nodes. Settings go through the nodes' files and `reload`,
 // and backups through their commands. The checks reach each broker through startBroker().
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { BrokerOptions } from '@robustmq/mqtt-broker';
 import type { RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker/internal';
 import { type Deletion, DeletionStore } from '@robustmq/mqtt-broker/internal';
@@ -26,10 +25,6 @@ import type { SimProcess } from './runtime/machine.js';
 
 export type StartBroker = (options: BrokerOptions, deps: StartBrokerDeps) => Promise<RunningBroker>;
 
-interface ServerBroker extends Process {
-  readonly meta: MetaClient;
-}
-
 const FAULT_NAMES: readonly FaultName[] = [
   'crash',
   'power cut',
@@ -39,15 +34,27 @@ const FAULT_NAMES: readonly FaultName[] = [
   'isolation',
   'slow network',
 ];
-const FAULT_MS = [300, 3_000, 12_000];
 
-export class ClusterDeployment extends Deployment<ServerBroker> {
+interface Pace {
+  /** What the first faults are drawn from. */
+  readonly names: readonly (readonly FaultName[])[];
+  readonly pauseMs: readonly [number, number];
+  readonly durationsMs: readonly number[];
+}
+
+const PACES: Readonly<Record<'usual' | 'often', Pace>> = {
+  usual: { names: [], pauseMs: [2_000, 25_000], durationsMs: [300, 3_000, 12_000] },
+  often: { names: [['isolation'], ['crash', 'power cut']], pauseMs: [0, 1_000], durationsMs: [300, 3_000] },
+};
+
+export class ClusterDeployment extends Deployment {
   readonly brokers: readonly BrokerMachine[];
   readonly backups: Backups = {
     create: async () => (await this.#cluster.node(1).command(`backups add --to ${BACKUP_PATH}`)).exit === 0,
     heldAfterRetention: () => this.#heldAfterRetention(),
     restore: () => this.#restore(),
   };
+  readonly wrongClocksMax = 1;
   protected claims: ClaimOracle;
   /** Includes the failover of a silent machine. */
   protected readonly retriedMs = 15_000;
@@ -56,7 +63,6 @@ export class ClusterDeployment extends Deployment<ServerBroker> {
   /** What switches the machines on again. */
   #starts: (() => void)[] = [];
   #faults: { end?: End } | undefined;
-  #clockErrorMs = 0;
   #instances = 0;
 
   constructor(deps: DeploymentDeps, cluster: Cluster, nemesis: Nemesis) {
@@ -66,11 +72,11 @@ export class ClusterDeployment extends Deployment<ServerBroker> {
     this.claims = new ClaimOracle(deps.run.violate);
     this.brokers = cluster.with('broker').map((node) => this.#machineOf(node));
     cluster.activeFaults = Number.POSITIVE_INFINITY; // the operator stops nodes without asking whether that is safe
-    this.#setClocks();
+    this.setClocks();
   }
 
-  startFaults(): void {
-    if (this.deps.run.features.has('faults')) this.#injectFaults().catch(this.deps.run.violate);
+  startFaults(pace?: 'often'): void {
+    if (this.deps.run.features.has('faults')) this.#injectFaults(pace).catch(this.deps.run.violate);
   }
 
   stopFaults(): void {
@@ -105,13 +111,6 @@ export class ClusterDeployment extends Deployment<ServerBroker> {
     if (this.processes.size > 0) this.impairUntil(this.deps.run.world.nowMs); // calls in flight time out
   }
 
-  setClockError(errorMs: number): void {
-    for (const { clock } of this.processes) clock.steps?.check();
-    this.#clockErrorMs = errorMs;
-    this.#setClocks();
-    for (const { clock } of this.processes) clock.steps?.check();
-  }
-
   delayFeeds(ms: number): void {
     this.deps.run.network.slownessMs = SLOWNESS_MS + ms / 10;
   }
@@ -139,8 +138,8 @@ export class ClusterDeployment extends Deployment<ServerBroker> {
     this.#cluster.shared = Object.fromEntries(Object.entries(this.#cluster.shared).filter(([key]) => !isOutdated(key)));
   }
 
-  #setClocks(): void {
-    for (const { machine } of this.#cluster.nodes) machine.wallOffsetMs = this.calendarOffsetMs + this.#clockErrorMs;
+  protected override setClocks(): void {
+    for (const { machine } of this.#cluster.nodes) machine.wallOffsetMs = this.wallOffsetOf(machine.address);
   }
 
   #machineOf(node: ClusterNode): BrokerMachine {
@@ -175,7 +174,7 @@ export class ClusterDeployment extends Deployment<ServerBroker> {
         setImmediate: (fire) => deps.clock.setImmediate(unlessEnded(fire)),
       };
       const name = `${server.machine.name}/${++this.#instances}`;
-      const process: ServerBroker = { name, node, clock, meta: deps.meta, hasEnded: false };
+      const process: Process = { name, node, clock, meta: deps.meta, hasEnded: false };
       const end = (isKilled: boolean) => process.hasEnded || this.onEnded(process, { isKilled });
       const onClosed = async () => {
         end(!isStopping || Reflect.get(deps.logger ?? {}, 'level') === 'silent' || this.isImpaired);
@@ -192,15 +191,16 @@ export class ClusterDeployment extends Deployment<ServerBroker> {
     };
   }
 
-  async #injectFaults(): Promise<void> {
+  async #injectFaults(pace?: 'often'): Promise<void> {
     const { nodes, run } = this.#cluster;
     const { prng } = this.deps;
     const faults: { end?: End } = {};
     this.#faults = faults;
-    for (;;) {
-      await run.pause(prng.between(2_000, 25_000));
+    const { names, pauseMs, durationsMs } = PACES[pace ?? 'usual'];
+    for (let turn = 0; ; turn++) {
+      await run.pause(prng.between(...pauseMs));
       if (this.#faults !== faults) return;
-      const [name, node, ms] = [prng.pick(FAULT_NAMES), prng.pick(nodes), prng.pick(FAULT_MS)];
+      const [name, node, ms] = [prng.pick(names[turn] ?? FAULT_NAMES), prng.pick(nodes), prng.pick(durationsMs)];
       run.tell(node.name, `${name} for ${ms / 1000} s`);
       run.faults[name] = (run.faults[name] ?? 0) + 1;
       this.impairUntil(run.nowMs + ms);

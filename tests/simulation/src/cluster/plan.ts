@@ -48,10 +48,11 @@ export function drawPlan(prng: Prng, seconds: number, faults: readonly FaultName
   const episodes = Array.from({ length }, (_, index) => drawEpisode(prng.fork(`episode ${index}`), faults));
   const needsJoin = episodes.some(({ main }) => (FAULTS[main.fault] as Fault).needsJoin);
   const needsIdenticalNodes = episodes.some(({ main }) => (FAULTS[main.fault] as Fault).needsIdenticalNodes);
+  const needsOneRelease = episodes.some(({ main }) => (FAULTS[main.fault] as Fault).needsOneRelease);
   return {
     nodes: prng.chance(0.35) && !needsIdenticalNodes ? SPLIT : IDENTICAL,
     ids: prng.chance(0.25) && !needsJoin ? 'explicit' : 'join',
-    releases: prng.chance(0.25) ? 'two' : 'one',
+    releases: prng.chance(0.25) && !needsOneRelease ? 'two' : 'one',
     messageShards: prng.pick([1, 1, 2]),
     // The clients' history ends with a restore, and no check is left after a loss of data. A moved vote leaves neither layout.
     episodes: episodes.slice(0, episodes.findIndex(({ main }) => isLast(main.fault)) + 1 || undefined),

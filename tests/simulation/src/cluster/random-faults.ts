@@ -17,7 +17,11 @@ import { drawPlan, type Episode, type Step } from './plan.js';
 import type { Run } from './run.js';
 import { CLIENTS, Traffic } from './traffic.js';
 
+/** A clock that is months behind then still counts as set. */
+const CALENDAR_OFFSET_MS = 100 * 86_400_000;
+
 export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
+  run.runtime.calendarOffsetMs = CALENDAR_OFFSET_MS;
   const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults?.map(faultNamed));
   const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
   const { ids, directLink } = plan;

@@ -1,6 +1,7 @@
 // The brokers of a run, as the clients and the operator use them. Their machines are either whole nodes, or a model
 // that is many times cheaper.
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Discard } from '@robustmq/mqtt-broker';
 import type { Deletion, RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -24,6 +25,7 @@ export interface Process {
   readonly node: BrokerMachine;
   /** Its timers end with it. */
   readonly clock: Clock;
+  readonly meta: MetaClient;
   storage?: ShardStorage;
   /** Set once it serves clients. */
   broker?: RunningBroker;
@@ -46,6 +48,8 @@ export interface DeploymentDeps {
 }
 
 export const POLL_MS = 100;
+/** The wall-clock time at which a simulation begins. */
+const WALL_ORIGIN_MS = Date.UTC(2026, 0, 1);
 
 export abstract class Deployment<Own extends Process = Process> {
   readonly settings: Settings;
@@ -59,30 +63,39 @@ export abstract class Deployment<Own extends Process = Process> {
   calendarOffsetMs = 100 * DAY_MS;
   abstract readonly brokers: readonly BrokerMachine[];
   abstract readonly backups: Backups | undefined;
+  /** How many wrong clocks follow each other in a run, at most. */
+  abstract readonly wrongClocksMax: number;
   protected readonly deps: DeploymentDeps;
   protected abstract readonly claims: ClaimOracle;
   /** A call that fails during a fault times out and is retried within this time. */
   protected abstract readonly retriedMs: number;
   #impaired = { fromMs: 0, toMs: 0 };
   #killedMs = 0;
+  /** The errors of the wall clocks: that of all machines, and those of single ones. */
+  readonly #clockErrorsMs = new Map<number | undefined, number>();
 
   constructor(deps: DeploymentDeps) {
     this.deps = deps;
     this.settings = new Settings(deps.run);
   }
 
-  abstract startFaults(): void;
+  /** `often` is for a short period that must have faults. */
+  abstract startFaults(pace?: 'often'): void;
   abstract stopFaults(): void;
   abstract switchOn(): void;
   abstract switchOff(how: 'shutdown' | 'power'): Promise<void>;
   /** Lets time pass at once. For the processes that run, it is uptime. */
   abstract skip(ms: number): void;
-  abstract setClockError(errorMs: number): void;
   /** Makes the brokers learn late of each other's messages. */
   abstract delayFeeds(ms: number): void;
   /** Resolves when the serving brokers have the current settings. */
   abstract reload(): Promise<void>;
   abstract deletions(): Promise<readonly Deletion[]>;
+
+  /** What a right clock reads. */
+  get trueTimeMs(): number {
+    return Math.floor(WALL_ORIGIN_MS + this.calendarOffsetMs + this.deps.run.world.nowMs);
+  }
 
   get serving(): Own[] {
     return [...this.processes].filter(({ broker }) => broker !== undefined);
@@ -91,6 +104,14 @@ export abstract class Deployment<Own extends Process = Process> {
   /** Whether a fault may keep a process from its stores or its peers. */
   get isImpaired(): boolean {
     return this.deps.run.world.nowMs < this.#impaired.toMs;
+  }
+
+  /** Sets the error of one machine's wall clock, or of all. */
+  setClockError(errorMs: number, machine?: number): void {
+    for (const { clock } of this.processes) clock.steps?.check();
+    this.#clockErrorsMs.set(machine, errorMs);
+    this.setClocks();
+    for (const { clock } of this.processes) clock.steps?.check();
   }
 
   /** Whether a broker has been killed since then, or a fault may have had the same effect. */
@@ -125,6 +146,13 @@ export abstract class Deployment<Own extends Process = Process> {
   async commandAll(act: (broker: RunningBroker) => Promise<unknown>): Promise<void> {
     for (const process of this.serving)
       while (!process.hasEnded && !(await this.#attempt(process, act))) await this.deps.run.pause(RESTART_MS);
+  }
+
+  /** Called when wallOffsetOf() has changed. */
+  protected setClocks(): void {}
+
+  protected wallOffsetOf(machine: number): number {
+    return this.calendarOffsetMs + (this.#clockErrorsMs.get(undefined) ?? 0) + (this.#clockErrorsMs.get(machine) ?? 0);
   }
 
   protected impairUntil(untilMs: number): void {

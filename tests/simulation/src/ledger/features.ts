@@ -54,12 +54,20 @@ const FEATURES = {
   downtime: 0.3,
   uptime: 0.2,
   'wrong clock': 0.25,
+  'clock faults': 0.15, // see CLOCK_SEEDS
 } as const;
 
 export type Feature = keyof typeof FEATURES;
 
 /** What the seeds of delegated queues have in any case. */
 export const PARALLEL_FEATURES: readonly Feature[] = ['declared queues', 'parallel dispatch', 'pages'];
+
+/** These seeds have CLOCK_FEATURES in any case. Higher seeds select other workloads, and have no clock faults. */
+export const CLOCK_SEEDS = { from: 900_000, to: 1_000_000 } as const;
+export const CLOCK_FEATURES: readonly Feature[] = ['clock faults', 'faults'];
+
+export const hasClockSteps = (features: Run['features']): boolean =>
+  features.has('wrong clock') || features.has('clock faults');
 
 /** These seeds have quotas. The others have none, because quotas would delay or refuse what they are meant to reach. */
 export const QUOTA_SEEDS = { from: 8_000_000, to: 9_000_000 } as const;
@@ -77,6 +85,7 @@ export interface Run {
   readonly violate: (what: unknown) => void;
 }
 
+export const HOUR_MS = 3_600_000;
 export const DAY_MS = 86_400_000;
 
 /** A new feature does not change which others a seed has. */

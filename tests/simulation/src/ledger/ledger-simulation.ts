@@ -1,6 +1,7 @@
 // Brokers, the journal and backups with a random subset of all features. One seed decides everything.
 //
 //   chaos    queues are used and changed (workload.ts), while the operator acts (operator.ts) and faults are injected
+//   clocks   in some seeds, the same goes on with wrong clocks (wrong-clocks.ts)
 //   healing  faults stop, and every consumer fetches what is still queued
 //   verdict  each queue is balanced against the records of discards (ledger.ts)
 
@@ -10,12 +11,21 @@ import type { Serving } from '../brokers/broker-program.js';
 import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } from '../brokers/broker-simulation.js';
 import { SimNetwork } from '../brokers/sim-network.js';
 import type { Deployment } from './deployment.js';
-import { drawFeatures, type Feature, PARALLEL_FEATURES, QUOTA_SEEDS, type Run } from './features.js';
+import {
+  CLOCK_FEATURES,
+  CLOCK_SEEDS,
+  drawFeatures,
+  type Feature,
+  PARALLEL_FEATURES,
+  QUOTA_SEEDS,
+  type Run,
+} from './features.js';
 import { Ledger, RECORDED_MS } from './ledger.js';
 import { ModelDeployment } from './model-deployment.js';
 import { Operator } from './operator.js';
 import { checkQuotaCounts } from './quota-counts.js';
 import { Workload } from './workload.js';
+import { WrongClocks } from './wrong-clocks.js';
 
 export interface LedgerReport
   extends Pick<BrokerSimulationReport, 'seed' | 'trace' | 'violation' | 'simulatedMs' | 'faults'> {
@@ -32,6 +42,8 @@ const PARALLEL_FROM_SEED = 9_000_000;
 const SETTLED_MS = 12_000;
 /** A run that takes this many times its duration is stuck. */
 const STUCK_FACTOR = 30;
+/** What the wrong clocks add to that duration. */
+const WRONG_CLOCKS_MS = 30_000;
 
 export type RunOptions = Omit<BrokerSimulationOptions, 'serving'>;
 
@@ -57,8 +69,10 @@ export async function simulateDeployment(
   const features = new Set([
     ...script.drawFeatures(prng.fork('features'), serving),
     ...(isParallel ? PARALLEL_FEATURES : []),
+    ...(seed >= CLOCK_SEEDS.from && seed < CLOCK_SEEDS.to && script === LEDGER ? CLOCK_FEATURES : []),
     ...(seed >= QUOTA_SEEDS.from && seed < QUOTA_SEEDS.to ? (['quotas'] as const) : []),
   ]);
+  if (seed >= CLOCK_SEEDS.to) features.delete('clock faults');
   const calls: Record<string, number> = {};
   let violation: string | undefined;
   const run: Run = {
@@ -81,10 +95,10 @@ export async function simulateDeployment(
   const deployment = new ModelDeployment({ run, ledger, prng: prng.fork('deployment') });
   let isOver = false;
   void script.play({ ...run, deployment, ledger }, prng, seconds).then(() => (isOver = true), run.violate);
+  const durationMs = Math.max(SETTLED_MS, seconds * 1000) + (features.has('clock faults') ? WRONG_CLOCKS_MS : 0);
   while (!isOver && violation === undefined) {
     await world.runUntil(world.nowMs + 500).catch(run.violate);
-    if (world.nowMs > STUCK_FACTOR * Math.max(SETTLED_MS, seconds * 1000))
-      run.violate('clients or commands are not served');
+    if (world.nowMs > STUCK_FACTOR * durationMs) run.violate('clients or commands are not served');
   }
   const { trace, nowMs: simulatedMs } = world;
   return {
@@ -104,18 +118,23 @@ async function play(
   prng: Prng,
   seconds: number,
 ): Promise<void> {
-  const { deployment, ledger, pause, say, violate } = deps;
+  const { deployment, features, ledger, pause, say, violate } = deps;
   const workload = new Workload({ ...deps, prng: prng.fork('workload') });
   const operator = new Operator({ ...deps, workload, prng: prng.fork('operator') });
   deployment.switchOn();
   deployment.startFaults();
   const used = workload.run().catch(violate);
   await operator.run(seconds * 1000);
+  const clocks = features.has('clock faults')
+    ? new WrongClocks({ ...deps, workload, prng: prng.fork('clocks') })
+    : undefined;
+  await clocks?.run();
 
   say('operator', 'heals');
   deployment.stopFaults();
   workload.stop();
   await used;
+  await clocks?.finish();
   do await pause(RECORDED_MS);
   while (deployment.isImpaired);
   await workload.drain();

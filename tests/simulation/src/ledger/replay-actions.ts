@@ -1,6 +1,6 @@
 // The starts of a replay, and its restart, which may skip queued messages and queue earlier ones again.
 
-import type { Action } from './features.js';
+import { type Action, hasClockSteps } from './features.js';
 import type { QueueClients } from './queue-clients.js';
 
 const ALWAYS = Number.POSITIVE_INFINITY;
@@ -31,7 +31,7 @@ export const RESTART_REPLAY: Action<QueueClients> = {
     queue.event(['unsubscribed'], async () => {
       const { world, features, prng, pause } = queue.deps;
       const reachMs = REACH[queue.prefix.split('/')[1] ?? ''] ?? ALWAYS;
-      const fromMs = reachMs > 0 && features.has('wrong clock') ? 0 : world.nowMs - reachMs - MARGIN_MS;
+      const fromMs = reachMs > 0 && hasClockSteps(features) ? 0 : world.nowMs - reachMs - MARGIN_MS;
       for (const entry of queue.account.entries.values())
         if (entry.isDelayed || (entry.ackedMs ?? ALWAYS) >= fromMs) entry.replays = 1 + (entry.replays ?? 0);
       await queue.visit({

@@ -9,6 +9,8 @@ import { DAY_MS, type Run } from './features.js';
 export const STREAM_ROOT = 's';
 /** The topics of a stream that begins in memory. */
 export const MEMORY_ROOT = 'm';
+/** The topics of the stream that wrong clocks must leave whole. */
+export const TIMED_STREAM_ROOT = 'c';
 /** Every reader may join every queue. */
 const SHARE_RULES = ['allow subscribe #'];
 
@@ -115,6 +117,9 @@ export class Settings {
         retentionMs: LONG_KEEP_MS,
         topicFilter: `${PRIVATE_ROOT}/${name}/#`,
       })),
+      ...(this.#features.has('clock faults')
+        ? [{ name: 'timed', retentionMs: 7 * DAY_MS, topicFilter: `${TIMED_STREAM_ROOT}/#` }]
+        : []),
       ...(deadLetterStream ? [{ name: deadLetterStream, retentionMs: 90 * DAY_MS, topicFilter: '$refused/#' }] : []),
     ];
   }

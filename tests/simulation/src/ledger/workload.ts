@@ -11,11 +11,14 @@ import { MEMORY_ROOT, PRIVATE_QUEUES, PRIVATE_ROOT, SIZE_LIMIT_BYTES, STREAM_ROO
 const CONCURRENT_QUEUES = 4;
 /** A queue counts as empty after this time without a message. */
 const QUIET_MS = 3_000;
+const PAUSED_POLL_MS = 500;
 
 export class Workload {
   readonly #deps: QueueDeps;
   readonly #queues = new Map<QueueClients, QueueKind>();
   readonly onOpened = new Set<(account: Account) => void>();
+  /** While set, no further action begins. */
+  isPaused = false;
   #isStopped = false;
 
   constructor(deps: QueueDeps) {
@@ -93,6 +96,7 @@ export class Workload {
     note(kind.name);
     await kind.prepare?.(queue);
     for (let left = prng.between(1, 5); left > 0 && !this.#isStopped; left--) {
+      while (this.isPaused && !this.#isStopped) await pause(PAUSED_POLL_MS);
       await this.#establish(queue, kind);
       await queue.publish();
       await pause(prng.pick([0, 100, 1_500]));

@@ -51,7 +51,7 @@ export class Machine {
   }
 
   wallTime(): number {
-    return Math.floor(WALL_ORIGIN_MS + this.wallOffsetMs + this.runtime.world.nowMs);
+    return Math.floor(WALL_ORIGIN_MS + this.runtime.calendarOffsetMs + this.wallOffsetMs + this.runtime.world.nowMs);
   }
 
   /** The time of its monotonic clock. */

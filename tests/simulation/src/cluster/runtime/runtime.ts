@@ -35,6 +35,8 @@ export class Runtime {
   readonly rejecting = new Set<number>();
   /** Called after the last event. */
   readonly onEnd: (() => void)[] = [];
+  /** What a right wall clock reads beyond the simulation time. */
+  calendarOffsetMs = 0;
   #running: { readonly process: ErrorHandler; readonly event: number } | undefined;
   #pids = 100;
 

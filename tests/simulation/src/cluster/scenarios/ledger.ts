@@ -1,7 +1,7 @@
 // The ledger and the order checks on whole nodes.
 
 import type { Serving } from '../../brokers/broker-program.js';
-import { PARALLEL_FEATURES, type Run } from '../../ledger/features.js';
+import { CLOCK_FEATURES, PARALLEL_FEATURES, type Run } from '../../ledger/features.js';
 import { Ledger } from '../../ledger/ledger.js';
 import { LEDGER, type Script } from '../../ledger/ledger-simulation.js';
 import { ORDER } from '../../order/order-simulation.js';
@@ -20,7 +20,7 @@ const LAYOUTS: readonly (readonly [Serving, Partial<Layout>])[] = [
 const SECONDS = 15;
 
 const onWholeNodes =
-  ({ drawFeatures, play }: Script): Scenario =>
+  ({ drawFeatures, play }: Script, seconds = SECONDS): Scenario =>
   async (stage) => {
     const { prng, runtime, pause, say, tell, count, violate } = stage.run;
     const [serving, layout] = stage.prng.pick(LAYOUTS);
@@ -37,8 +37,17 @@ const onWholeNodes =
     };
     const ledger = new Ledger({ hasPeers: serving === 'together' });
     const deployment = new ClusterDeployment({ run, ledger, prng: prng.fork('deployment') }, cluster, nemesis);
-    await play({ ...run, deployment, ledger }, prng, SECONDS);
+    await play({ ...run, deployment, ledger }, prng, seconds);
     for (const [name, amount] of Object.entries(ledger.counts)) count(name, amount);
   };
 
-export const LEDGERS: Readonly<Record<string, Scenario>> = { ledger: onWholeNodes(LEDGER), order: onWholeNodes(ORDER) };
+const WITH_WRONG_CLOCKS: Script = {
+  ...LEDGER,
+  drawFeatures: (prng, serving) => new Set([...LEDGER.drawFeatures(prng, serving), ...CLOCK_FEATURES]),
+};
+
+export const LEDGERS: Readonly<Record<string, Scenario>> = {
+  ledger: onWholeNodes(LEDGER),
+  order: onWholeNodes(ORDER),
+  'wrong-clocks': onWholeNodes(WITH_WRONG_CLOCKS, 0),
+};
