@@ -4,6 +4,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import type { Sink } from '../src/index.js';
 import { HttpPost } from '../src/webhook/http-post.js';
 import { WebhookSink } from '../src/webhook/webhook-sink.js';
+import { LimitedService } from './limited-service.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
 const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
@@ -17,14 +18,14 @@ const SINKS: Record<string, Pick<Sink, 'batchMax' | 'concurrency' | 'resumeOffse
 };
 const WINDOW = 50;
 
-async function start(kind: string, settings: { max_age?: string } = {}) {
+async function start(kind: string, settings: { max_age?: string } = {}, stream?: string) {
   const target = { isBroken: false, accepted: [] as string[] };
   const authorizer = {
     mayPublish: (_: unknown, topic: string) => (target.isBroken || topic.includes('bad') ? 'deny' : 'allow'),
     maySubscribe: () => 'allow' as const,
   } as const;
   const two = await TwoBrokers.start({
-    edge: { engine: { streams: kind === 'PostgreSQL' ? ['all t/#'] : [] } },
+    edge: { engine: { streams: kind === 'PostgreSQL' ? ['all t/#'] : stream ? [stream] : [] } },
     cloud: { hooks: { authorizer }, engine: { receiveMaximum: WINDOW } },
   });
   const there = await two.cloud.connect({ keepAlive: 0 });
@@ -177,4 +178,53 @@ it('Other topics of a stream pass megabytes of invalid messages', async () => {
   await run.publish(() => 't/good', ['good']);
   await run.pass(2);
   expect([run.target.accepted, run.bridge.stats.refused]).toEqual([['good'], 45]);
+});
+
+describe.each([undefined, 'denied t/bad/#', 'all t/#'])('MQTT, with the stream %s:', (stream) => {
+  /** Two and a half of the largest windows. */
+  const denied = numbered('bad', 160).map((label) => label.padEnd(256 * 1024));
+
+  it('other topics pass more denied messages than the largest window holds, and arrive once', async () => {
+    await using run = await start('MQTT', {}, stream);
+    await run.publish((n) => `t/bad/${n % 3}`, denied);
+    await run.publish((n) => `t/bad/other/${n}`, numbered('bad', 5));
+    await run.pass(6);
+    expect(run.bridge.state.kind).toBe('held');
+    await run.publish(() => 't/alarm', ['hot', 'hotter']);
+    await run.pass(2);
+    expect(run.target.accepted[0]).toBe('hot');
+    await run.pass(12);
+    await run.publish(() => 't/alarm', ['hot']);
+    await run.pass(2);
+    expect([run.target.accepted, run.bridge.stats.refused]).toEqual([['hot', 'hotter', 'hot'], 165]);
+  });
+
+  it('a target that rejects everything keeps more messages than the largest window holds', async () => {
+    await using run = await start('MQTT', {}, stream);
+    run.target.isBroken = true;
+    await run.publish((n) => `t/bad/${n % 3}`, denied);
+    await run.publish((n) => `t/alarm/${n}`, numbered('hot', 3));
+    await run.pass(12);
+    expect([run.bridge.state.kind, run.bridge.stats.refused]).toEqual(['held', 20]);
+    run.target.isBroken = false;
+    run.bridge.retryNow();
+    await run.pass(20);
+    expect(run.target.accepted).toEqual(numbered('hot', 3));
+  });
+});
+
+it.each([
+  [['t/#'], '"-t/bad/#"'],
+  [['t/bad/#'], '"-t/bad/1"'],
+])('A remote broker that closes the connection gets a route that excludes the topic from %j', async (out, route) => {
+  await using two = await TwoBrokers.start({ edge: { engine: { streams: ['denied t/bad/#'] } } });
+  const bridge = await two.startBridge(
+    { out },
+    { dial: new LimitedService(({ topic }) => topic.includes('bad')).dial },
+  );
+  await two.edge.broker.publish({ topicName: 't/bad/1', payload: 'denied', qos: 0 });
+  for (let second = 0; second < 6; second++) await two.advance(1000);
+  expect(bridge.delay).toContain(
+    `A message on t/bad/1 was in flight: if the remote broker denies it, put ${route} first`,
+  );
 });

@@ -39,6 +39,15 @@ export type RetainedState = Pick<Message, 'topicName' | 'payload' | 'properties'
 /** `tooOld`: the bridge's `max_age` passed. `expired`: the Message Expiry Interval passed inside the bridge. */
 export type BridgeDiscard = Parameters<NonNullable<BridgeSessions['onDiscarded']>>[1];
 
+/** A queued message that the bridge has not received yet. */
+export interface UnsentMessage {
+  readonly topicName: string;
+  /** As in the user property `stored-at`. */
+  readonly position: string;
+  /** Sends the bridge a copy at QoS 0, with this subscription identifier. Returns false if it is withheld. */
+  sendCopy(identifier: number): boolean;
+}
+
 export interface BridgeSessions {
   /** Returns the publish time of the oldest message not yet sent to the session. Errors: StorageError. */
   oldestQueuedMs(clientId: string): Promise<number | undefined>;
@@ -47,6 +56,11 @@ export interface BridgeSessions {
    * because timestamps have no order across a boot with a wrong clock. Errors of the test: StorageError.
    */
   markBacklog(clientId: string): () => Promise<boolean>;
+  /**
+   * Yields the messages that wait behind a full send window, and none if the window has room. `offsets` records the
+   * progress, so that the next call continues with the last message that was yielded. Errors: StorageError.
+   */
+  unsent(clientId: string, offsets: Map<string, number>): AsyncIterable<UnsentMessage>;
   /**
    * Lazily iterates over the matching retained messages that were set, or recently removed, after `sinceMs`. The
    * iterator yields undefined after a stretch of work without a result. The caller should then yield to the event loop.
