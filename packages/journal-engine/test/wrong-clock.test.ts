@@ -114,3 +114,63 @@ describe.each(Object.entries(SITES))('%s', (name, createSite) => {
     expect(await minutesUntilTrimmed(1)).toBeGreaterThanOrEqual(22);
   });
 });
+
+describe.each(['journal', 'LevelDB'])('%s after a boot that is a year ahead', (name) => {
+  it('keeps old records over a restart, and expires all by uptime', async () => {
+    const { clock, open } = (SITES[name] as () => Site)();
+    let storage = await open();
+    await storage.createShard('s', { retentionMs: RETENTION_MS });
+    await storage.append('s', texts('old'));
+    const { steps, run } = clock.steps.snapshot();
+    clock.suspend(YEAR);
+    clock.steps.restore(steps, [], run);
+    const logStartAfter = async (minutes: number) => {
+      for (let n = 0; n < minutes; n++) await clock.advanceAndSettle(MINUTE);
+      await storage.append('s', texts('new')); // LevelDB queues its trims behind the appends
+      storage = await open();
+      return (await storage.describeShard('s')).logStart;
+    };
+    storage = await open();
+    expect([await logStartAfter(15), await logStartAfter(10)]).toEqual([0, 0]);
+    let logStart = 0;
+    for (let n = 0; n < 5 && logStart < 2; n++) logStart = await logStartAfter(n === 0 ? 22 : 1);
+    expect(logStart).toBe(2);
+  });
+});
+
+describe('the journal', () => {
+  it('ends the grace when the disk has less than twice its reserve', async () => {
+    const journal = new SimulatedJournal({ diskReserveBytes: 2 ** 20 });
+    const { clock, disk } = journal;
+    const { steps, run } = clock.steps.snapshot();
+    clock.suspend(YEAR);
+    clock.steps.restore(steps, [], run);
+    clock.steps.onGraceEnded(() => {});
+    await journal.start();
+    await clock.advanceAndSettle(MINUTE);
+    expect(clock.steps.grace).toBeDefined();
+    disk.freeBytes = async () => 1.9 * 2 ** 20;
+    await clock.advanceAndSettle(MINUTE);
+    expect(clock.steps.grace).toBeUndefined();
+  });
+
+  it('expires the records of a peer that is behind by that clock, and its own as usual', async () => {
+    const journal = new SimulatedJournal();
+    const { clock } = journal;
+    const { storage } = await journal.start();
+    for (const shard of ['peer', 'own']) await storage.createShard(shard, { retentionMs: RETENTION_MS });
+    await storage.append('peer', texts('of the peer'));
+    const peerMs = clock.wallTime();
+    clock.suspend(YEAR);
+    clock.steps.peers.observe('peer', peerMs);
+    await storage.append('own', texts('of this node'));
+    const logStartsAfter = async (minutes: number) => {
+      for (let n = 0; n < minutes; n++) await clock.advanceAndSettle(MINUTE);
+      return await Promise.all(['peer', 'own'].map(async (shard) => (await storage.describeShard(shard)).logStart));
+    };
+    expect([await logStartsAfter(29), await logStartsAfter(3)]).toEqual([
+      [0, 0],
+      [1, 1],
+    ]);
+  });
+});

@@ -73,12 +73,20 @@ it('does not age older data when a clock that started ahead is corrected', () =>
   expect([ageOf(clock, correctMs - 60_000), timeAgo(clock, 60_000)]).toEqual([60_000, correctMs - 60_000]);
 });
 
+it('does not age a timestamp that was in the future until a step', () => {
+  const clock = new ManualClock();
+  const stampMs = clock.wallTime() + 2 * HOUR;
+  for (const byMs of [-20 * DAY, 400 * DAY]) step(clock, byMs);
+  clock.advance('1m');
+  expect(ageOf(clock, stampMs)).toBeLessThanOrEqual(60_000);
+});
+
 it('measures the timestamps of peers, whether or not they have made the step', () => {
   const clock = new ManualClock();
   const startMs = clock.wallTime();
   step(clock, 10 * DAY);
   clock.advance('2m');
-  expect([startMs + 60_000, startMs + 10 * DAY - 60_000].map((ms) => ageOf(clock, ms))).toEqual([60_000, 180_000]);
+  expect([startMs + 60_000, startMs + 10 * DAY - 60_000].map((ms) => ageOf(clock, ms))).toEqual([60_000, 120_000]);
 });
 
 it('adopts a step of its peers once, and only if it has passed that time', () => {
@@ -98,12 +106,12 @@ it('adopts a step of its peers once, and only if it has passed that time', () =>
   }
 });
 
-it('keeps the steps of a series of boots with an unset clock as they are', () => {
+it('opens the steps of a series of boots with an unset clock that release 0.15.0 has stored', () => {
   const correctMs = Date.UTC(2026, 3, 11);
   const steps = [1, 2, 3].map((boot) => ({ atMs: correctMs + boot * DAY, byMs: correctMs + boot * DAY - 30_000 }));
   const next = new ManualClock({ wallTimeMs: correctMs + 4 * DAY });
   next.steps.restore(steps, []);
-  expect(next.steps.own).toEqual(steps);
+  expect([correctMs, correctMs + 2.5 * DAY, 30_000].map((ms) => ageOf(next, ms) / DAY)).toEqual([4, 1.5, 3]);
 });
 
 it('does not age the data of an unset clock, whose substitute was ahead of the time at the next start', () => {
@@ -114,7 +122,7 @@ it('does not age the data of an unset clock, whose substitute was ahead of the t
   const next = new ManualClock({ wallTimeMs: correctMs });
   for (const _ of [1, 2]) next.steps.restore(unset.steps.own, []);
   next.advance('1m');
-  expect([ageOf(next, stampMs), next.steps.own.length]).toEqual([65_000, 1]);
+  expect([ageOf(next, stampMs), next.steps.own.length]).toEqual([60_000, 2]);
   expect(timeAgo(next, HOUR)).toBeLessThan(stampMs);
   next.advance('1h');
   expect(timeAgo(next, HOUR)).toBe(correctMs + 60_000);

@@ -1,25 +1,26 @@
-// Detects steps of the wall clock, and computes ages without them.
+// Keeps the history of the wall clock, so that ages can be computed without its errors.
 //
 // Stored timestamps are always readings of the wall clock, so that users, peers and earlier versions understand them.
 // Code that derives an age from one uses ageOf() or timeAgo() in clock.ts, which subtract the steps since then.
 //
-//   - A step is a change of the wall clock relative to the monotonic clock, less the time that the machine was
-//     suspended. A suspend and a frozen process count as age, like downtime.
-//   - After a backward step the clock repeats its readings. A timestamp that fits both sides of a step gets the lower
-//     age, so data may expire late but not early.
+// A step is a change of the wall clock relative to the monotonic clock, less the time that the machine was suspended. A
+// suspend and a frozen process count as age, like downtime. clock-restart.ts finds the steps between two runs.
 
-import { at } from './at.js';
+import { CLOCK_SET_FROM_MS, type ClockStep, originOf, STARTUP_GRACE, STEP_MS_MIN } from './clock-ages.js';
+import { type ClockRun, restarted, withStarts, withStep } from './clock-restart.js';
+import { PeerClocks } from './peer-clocks.js';
 
-export interface ClockStep {
-  /** The wall-clock time at which the step was detected. */
-  readonly atMs: number;
-  /** Negative if the clock was set back. */
-  readonly byMs: number;
-  /** The step occurred at most this long before it was detected. Default 0. */
-  readonly withinMs?: number;
-  /** The lowest reading of the process before the step. Older timestamps may come from a clock that was correct. */
-  readonly lowestMs?: number;
-}
+export {
+  CLOCK_SET_FROM_MS,
+  CLOCK_SKEW_MS_MAX,
+  type ClockStep,
+  cutoffOf,
+  originOf,
+  STARTUP_GRACE,
+  STEP_MS_MIN,
+  steppedSince,
+} from './clock-ages.js';
+export type { ClockRun } from './clock-restart.js';
 
 export interface StepSources {
   now(): number;
@@ -28,47 +29,96 @@ export interface StepSources {
   suspendedMs(): number;
 }
 
-/** No release is older, so a correct clock cannot be earlier. */
-export const CLOCK_SET_FROM_MS = Date.UTC(2026, 0, 1);
-/** Smaller changes are ignored, because some systems report their uptime in whole seconds. */
-export const STEP_MS_MIN = 2_000;
-/**
- * A start that finds a gap of over `gapMs` may have a wrong clock. For `durationMs`, age limits delete only what was due
- * before the gap, so that NTP can correct the clock.
- */
-export const STARTUP_GRACE = { gapMs: 3_600_000, durationMs: 600_000 } as const;
-/** How far a timestamp may be ahead of the clock that it belongs to, because of skew between nodes. */
-export const CLOCK_SKEW_MS_MAX = 10_000;
+/** Retention disregards `gapMs` between runs for `leftMs` more of uptime. */
+export interface RetentionGrace {
+  readonly gapMs: number;
+  readonly leftMs: number;
+}
+
 /** Bounds the history. The oldest steps are dropped, and then count as age. */
 const STEPS_MAX = 64;
+/** The interval between the writes of a run doubles up to this, so that a crash does not look like a gap. */
+export const RUN_SAVE_INTERVAL_MS = { min: 60_000, max: STARTUP_GRACE.gapMs / 2 } as const;
+
+const isGap = ({ kind }: ClockStep): boolean => kind === 'gap';
 
 export class ClockSteps {
+  /** @internal */
+  readonly peers: PeerClocks;
   readonly #sources: StepSources;
   readonly #listeners = new Set<(step: ClockStep) => void>();
   readonly #changeListeners = new Set<() => void>();
+  readonly #graceListeners = new Set<(grace: RetentionGrace) => void>();
+  readonly #firstMs: number;
   #wallTime: () => number;
   #last: { readonly nowMs: number; readonly wallMs: number };
   #suspendedMs: number;
+  /** The start of this process, on the clock as it is set now. */
   #lowestMs: number;
-  #own: readonly ClockStep[] = [];
+  /** The steps and gaps of this machine's clock. */
+  #history: readonly ClockStep[] = [];
+  /** With the steps that only peers have seen. */
+  #withGaps: readonly ClockStep[] = [];
   #all: readonly ClockStep[] = [];
+  /** On the monotonic clock. Set while there are gaps. */
+  #graceEndsMs: number | undefined;
+  #downtimeMs = Number.POSITIVE_INFINITY;
+  #knowsLastRun = false;
+  /** The run that restore() has continued, until the next one may have been stored. */
+  #restoredRun: ClockRun | undefined;
 
   constructor(sources: StepSources) {
     this.#sources = sources;
     this.#wallTime = () => sources.wallTime();
     this.#last = { nowMs: sources.now(), wallMs: sources.wallTime() };
     this.#suspendedMs = sources.suspendedMs();
+    this.#firstMs = this.#last.wallMs;
     this.#lowestMs = this.#last.wallMs;
+    this.peers = new PeerClocks({
+      now: () => sources.now(),
+      wallTime: () => this.#wallTime(),
+      onSkew: () => this.#notify(),
+    });
   }
 
   /** The steps of this machine's clock, oldest first. */
   get own(): readonly ClockStep[] {
-    return this.#own;
+    return this.#history.filter((step) => !isGap(step));
   }
 
   /** Like `own`, with the steps that only peers have seen. */
   get all(): readonly ClockStep[] {
     return this.#all;
+  }
+
+  /** @internal Like `all`, with the gaps that retention still disregards. */
+  get withGaps(): readonly ClockStep[] {
+    return this.#graceLeftMs() > 0 ? this.#withGaps : this.#all;
+  }
+
+  /** @internal Undefined unless retention disregards a gap. */
+  get grace(): RetentionGrace | undefined {
+    const leftMs = this.#graceLeftMs();
+    const gapMs = this.#history.filter(isGap).reduce((sum, { byMs }) => sum + byMs, 0);
+    return leftMs > 0 ? { gapMs, leftMs } : undefined;
+  }
+
+  /** @internal Whether restore() has compared the clock with the end of the previous run. */
+  get knowsLastRun(): boolean {
+    return this.#knowsLastRun;
+  }
+
+  /** @internal Returns the arguments of restore() for the next process. */
+  snapshot(): { readonly steps: readonly ClockStep[]; readonly run: ClockRun } {
+    this.check();
+    this.#restoredRun = undefined;
+    const graceLeftMs = this.#graceLeftMs();
+    const downtimeMs = this.#downtimeMs;
+    const lowestMs = Math.floor(this.#lowestMs);
+    // Before the first stored run, the clock can have jumped by at most the time since any clock was correct.
+    const boundMs = Number.isFinite(downtimeMs) ? downtimeMs : Math.max(0, lowestMs - CLOCK_SET_FROM_MS);
+    const run = { lastMs: Math.floor(this.#wallTime()), lowestMs, downtimeMs: boundMs, graceLeftMs };
+    return { steps: this.#history, run };
   }
 
   /** Calls `listener` after each step, before the new time is used. Returns a function that removes the listener. */
@@ -77,10 +127,24 @@ export class ClockSteps {
     return () => this.#listeners.delete(listener);
   }
 
-  /** @internal Like onStep(), but also for the step of follow(), which changes no reading of this clock. */
+  /** @internal Like onStep(), but also for the step of follow() and for a skewed peer: whenever ages may have changed. */
   onChange(listener: () => void): () => void {
     this.#changeListeners.add(listener);
     return () => this.#changeListeners.delete(listener);
+  }
+
+  /** @internal Calls `listener` when endGrace() has ended a grace. Returns a function that removes the listener. */
+  onGraceEnded(listener: (grace: RetentionGrace) => void): () => void {
+    this.#graceListeners.add(listener);
+    return () => this.#graceListeners.delete(listener);
+  }
+
+  /** @internal Lets the gaps count as age at once, for a disk that is nearly full. Does nothing until someone records that. */
+  endGrace(): void {
+    const { grace } = this;
+    if (grace === undefined || this.#graceListeners.size === 0) return;
+    this.#dropGaps();
+    for (const listener of this.#graceListeners) listener(grace);
   }
 
   /** Compares the clocks, and records a step if there was one. */
@@ -111,88 +175,80 @@ export class ClockSteps {
     const byMs = wallMs - this.#last.wallMs;
     this.#wallTime = () => substitute.wallTime();
     this.#last = { nowMs, wallMs };
-    if (byMs >= STEP_MS_MIN) this.#add({ atMs: wallMs, byMs });
+    if (Math.abs(byMs) >= STEP_MS_MIN) this.#add({ atMs: wallMs, byMs, lowestMs: this.#lowestMs, kind: 'substitute' });
   }
 
   /**
-   * Adds the history from before this process. A peer's forward step applies if this clock has passed it unobserved,
-   * for example while the node was down.
+   * Adds the history from before this process, and may be repeated. A peer's forward step applies if this clock has
+   * passed it unobserved, for example while the node was down.
    */
-  restore(own: readonly ClockStep[], ofPeers: readonly ClockStep[]): void {
-    const nowMs = this.#wallTime();
-    const observed = this.#own.filter((step) => !own.some((other) => originOf(step) === originOf(other)));
-    this.#own = endingBy([...own, ...observed].slice(-STEPS_MAX), nowMs);
-    const all = [...this.#own];
+  restore(own: readonly ClockStep[], ofPeers: readonly ClockStep[], run?: ClockRun): void {
+    this.check();
+    const wallMs = Math.floor(this.#wallTime());
+    const history = run && run.lastMs === this.#restoredRun?.lastMs ? this.#history : this.#continued(own, run, wallMs);
+    const merged = [...history];
     for (const step of ofPeers.toSorted((a, b) => b.byMs - a.byMs)) {
-      if (step.byMs < 0 || step.atMs > nowMs || all.some((known) => overlap(known, step))) continue;
-      all.splice(all.findLastIndex(({ atMs }) => atMs < step.atMs) + 1, 0, step);
+      if (step.byMs < 0 || step.atMs > wallMs || isGap(step) || merged.some((known) => overlap(known, step))) continue;
+      merged.splice(merged.findLastIndex(({ atMs }) => atMs < step.atMs) + 1, 0, { ...step, kind: 'foreign' });
     }
-    this.#all = all.slice(-STEPS_MAX);
+    this.#set(history, merged);
+  }
+
+  /** Returns the stored steps, those between the runs, and those that this process has seen. */
+  #continued(own: readonly ClockStep[], run: ClockRun | undefined, wallMs: number): ClockStep[] {
+    const stored = run ? own : withStarts(own);
+    const observed = this.#history.filter((step) => !stored.some((other) => isSameStep(step, other)));
+    const nowMs = observed.reduce((ms, { byMs }) => ms - byMs, wallMs); // as the clock was set at the start
+    const atMs = Math.min(nowMs, ...observed.slice(0, 1).map(originOf));
+    let state = restarted(stored, run, { nowMs, atMs, withinMs: Math.max(0, atMs - this.#firstMs) });
+    for (const step of observed)
+      state = step.kind ? { ...state, steps: [...state.steps, step] } : withStep(state, step);
+    this.#downtimeMs = state.downtimeMs;
+    this.#graceEndsMs ??=
+      this.#sources.now() + (run && stored.some(isGap) ? run.graceLeftMs : STARTUP_GRACE.retentionMs);
+    this.#restoredRun = run;
+    this.#knowsLastRun ||= run !== undefined;
+    return [...state.steps];
   }
 
   #add(step: ClockStep): void {
-    this.#lowestMs = Math.min(this.#lowestMs, step.atMs);
-    this.#own = [...this.#own, step].slice(-STEPS_MAX);
-    this.#all = [...this.#all, step].slice(-STEPS_MAX);
+    this.#lowestMs += step.byMs;
+    const after = (steps: readonly ClockStep[]) => withStep({ steps, downtimeMs: this.#downtimeMs }, step);
+    const { steps, downtimeMs } = after(this.#history);
+    this.#set(steps, after(this.#withGaps).steps);
+    this.#downtimeMs = downtimeMs;
+    this.#notify();
+  }
+
+  #notify(): void {
     for (const listener of this.#changeListeners) listener();
+  }
+
+  #graceLeftMs(): number {
+    if (this.#graceEndsMs === undefined) return 0;
+    const leftMs = Math.ceil(this.#graceEndsMs - this.#sources.now());
+    if (leftMs <= 0) this.#dropGaps();
+    return Math.max(0, leftMs);
+  }
+
+  #dropGaps(): void {
+    this.#set(this.own, this.#all);
+  }
+
+  #set(history: readonly ClockStep[], withPeers: readonly ClockStep[]): void {
+    this.#history = history.slice(-STEPS_MAX);
+    this.#withGaps = withPeers.slice(-STEPS_MAX);
+    this.#all = this.#withGaps.filter((step) => !isGap(step));
+    if (!this.#history.some(isGap)) this.#graceEndsMs = undefined;
   }
 }
 
+/** A later step may shrink a gap. */
 export function isSameStep(a: ClockStep, b: ClockStep): boolean {
-  return a.atMs === b.atMs && a.byMs === b.byMs;
-}
-
-const originOf = ({ atMs, byMs }: ClockStep): number => atMs - byMs;
-
-/**
- * A step to a time that is still ahead counts as undone. But a clock that is set has not returned to an unset time, so
- * such a step ends at `nowMs` instead. Otherwise the data of the unset clock would be decades old. A step before a
- * later boot with an unset clock only seems to be ahead, and stays as it is.
- */
-function endingBy(steps: readonly ClockStep[], nowMs: number): ClockStep[] {
-  let sumMs = 0;
-  const shortened = steps.toReversed().map((step) => {
-    const aheadMs = step.atMs + sumMs - Math.floor(nowMs);
-    const isUndone = aheadMs > CLOCK_SKEW_MS_MAX;
-    if (isUndone && (originOf(step) >= CLOCK_SET_FROM_MS || nowMs - sumMs < CLOCK_SET_FROM_MS)) return step;
-    const valid = isUndone ? { ...step, atMs: step.atMs - aheadMs, byMs: step.byMs - aheadMs } : step;
-    sumMs += valid.byMs;
-    return valid;
-  });
-  return shortened.reverse();
+  return a.atMs === b.atMs && (a.byMs === b.byMs || (isGap(a) && isGap(b)));
 }
 
 /** Returns whether two forward steps skipped some of the same time. */
 function overlap(a: ClockStep, b: ClockStep): boolean {
-  return a.byMs > 0 && a.atMs - a.byMs < b.atMs && b.atMs - b.byMs < a.atMs;
-}
-
-/** Returns the sum of the steps since the clock read `stampMs`. */
-export function steppedSince(steps: readonly ClockStep[], stampMs: number, nowMs: number): number {
-  const latestMs = nowMs + CLOCK_SKEW_MS_MAX;
-  let sumMs = 0;
-  for (let i = steps.length - 1; i >= 0; i--) {
-    const { atMs, byMs, withinMs = 0, lowestMs = 0 } = at(steps, i);
-    if (atMs + sumMs > latestMs) continue; // the step was undone while the process was down
-    if (byMs > 0) {
-      // A timestamp in the skipped time comes from a peer. It precedes the step unless that puts it in the future.
-      if (stampMs >= atMs || stampMs + sumMs + byMs > latestMs) break;
-      sumMs += byMs;
-    } else if (stampMs >= atMs - withinMs && stampMs + sumMs <= latestMs) break;
-    else if (stampMs >= lowestMs && steps.some((one, n) => n <= i && stampMs <= one.atMs - one.byMs)) sumMs += byMs;
-  }
-  return sumMs;
-}
-
-/** Returns the timestamp below which everything is older than `ageMs`. */
-export function cutoffOf(steps: readonly ClockStep[], ageMs: number, nowMs: number): number {
-  let sumMs = 0;
-  let limitMs = Number.POSITIVE_INFINITY;
-  for (const { atMs, byMs, withinMs = 0, lowestMs = 0 } of endingBy(steps, nowMs).toReversed()) {
-    if (atMs + sumMs > nowMs + CLOCK_SKEW_MS_MAX) continue;
-    if (nowMs - ageMs - sumMs >= atMs) break;
-    limitMs = Math.min(limitMs, atMs - withinMs); // newer data can have timestamps from here on
-    if (byMs > 0 || nowMs - ageMs - sumMs - byMs >= lowestMs) sumMs += byMs;
-  }
-  return Math.min(nowMs - ageMs - sumMs, limitMs);
+  return a.byMs > 0 && !isGap(a) && originOf(a) < b.atMs && originOf(b) < a.atMs;
 }

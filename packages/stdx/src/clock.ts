@@ -50,19 +50,32 @@ export interface Clock {
 /** Returns what the clock, as it is set now, would have read at the moment when it read `stampMs`. */
 export function rebased(clock: Clock, stampMs: number): number {
   const nowMs = clock.wallTime(); // first, because a reading detects steps
-  return stampMs + steppedSince(clock.steps?.all ?? [], stampMs, nowMs);
+  return nowMs - ageAt(nowMs, stampMs, clock.steps, 'all');
 }
 
 /** Returns the time since the wall clock read `stampMs`. Downtime counts, and steps of the clock do not. */
 export function ageOf(clock: Clock, stampMs: number): number {
-  const nowMs = clock.wallTime();
-  return nowMs - stampMs - steppedSince(clock.steps?.all ?? [], stampMs, nowMs);
+  return ageAt(clock.wallTime(), stampMs, clock.steps, 'all');
 }
 
-/** Returns the timestamp below which everything is older than `ageMs`, not counting steps of the clock. */
+/** @internal Like ageOf(), for an age limit of the server. A long gap between two runs counts only after its grace. */
+export function retentionAgeOf(clock: Clock, stampMs: number): number {
+  return ageAt(clock.wallTime(), stampMs, clock.steps, 'withGaps');
+}
+
+function ageAt(nowMs: number, stampMs: number, steps: ClockSteps | undefined, which: 'all' | 'withGaps'): number {
+  if (steps === undefined) return nowMs - stampMs;
+  return steps.peers.ageOf(stampMs, nowMs - stampMs - steppedSince(steps[which], stampMs, nowMs));
+}
+
+/**
+ * Returns the timestamp below which everything is older than `ageMs`, for retention. Steps of the clock do not count,
+ * nor does the skew between nodes. A gap of over an hour between two runs counts only after a day of uptime.
+ */
 export function timeAgo(clock: Clock, ageMs: number): number {
   const nowMs = clock.wallTime();
-  return cutoffOf(clock.steps?.all ?? [], ageMs, nowMs);
+  const ofPeers = clock.steps?.peers.shownWithin(ageMs).map(({ fromMs }) => fromMs) ?? [];
+  return Math.min(cutoffOf(clock.steps?.withGaps ?? [], ageMs, nowMs), ...ofPeers);
 }
 
 /** Node.js timer delays are 32-bit, and a longer timer would fire immediately. Longer delays are therefore chained. */

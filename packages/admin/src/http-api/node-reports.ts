@@ -104,6 +104,7 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     streams: serving?.broker.streams.status,
     messageShards: serving?.broker.publisherShards.status(),
     lastCompactionMs: serving?.broker.stats.compaction?.lastRoundMs,
+    retentionGrace: node.clock.steps?.grace,
     processes: serving?.processes?.stats,
     metadata: isSingleNode ? undefined : metadata,
     faultTolerance: facts.cluster?.faultTolerance.isSingleNode ? undefined : faultTolerance,

@@ -19,6 +19,8 @@ import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 
 /** Appends resume only at this multiple of the reserve, so that the state does not flap. */
 const RESUME_FACTOR = 1.25;
+/** Below this multiple of the reserve, retention cannot wait for a wrong clock to be corrected. */
+const NEAR_FACTOR = 2;
 /**
  * Maximum ballast size. Startup writes about this much after a crash. It is half of what the journal may leave
  * unflushed.
@@ -146,6 +148,7 @@ export class FreeSpaceMonitor {
       return;
     }
     this.#claimed.checkedBytes = writtenBytes;
+    if (this.freeBytes < diskReserveBytes * NEAR_FACTOR) this.#deps.clock.steps?.endGrace();
     const hasReserve = diskReserveBytes > 0 && this.freeBytes >= diskReserveBytes * UNTOUCHED.freesSpace;
     const lackingBytes = diskReserveBytes * RESUME_FACTOR - this.freeBytes;
     if (lackingBytes <= 0) state.becomeWritable();

@@ -1,6 +1,6 @@
 // Loads the groups that this node coordinates, runs their requests, and expires them.
 
-import { ageOf } from '@robustmq/stdx/clock';
+import { retentionAgeOf } from '@robustmq/stdx/clock';
 import { STARTUP_GRACE } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -132,7 +132,10 @@ export class Coordinator {
     if (offsets.length > 0 && clock.now() < this.#graceEndsAtMs) return false;
     const read = topics.list().filter((topic) => offsetsIn(offsets, topic));
     const expiryMs = Math.max(EXPIRY_MS, ...read.map(({ retentionMs }) => retentionMs || Number.POSITIVE_INFINITY));
-    return ageOf(clock, Math.max(usedMs, restoredMs)) > (offsets.length === 0 ? EXPIRY_WITHOUT_OFFSETS_MS : expiryMs);
+    return (
+      retentionAgeOf(clock, Math.max(usedMs, restoredMs)) >
+      (offsets.length === 0 ? EXPIRY_WITHOUT_OFFSETS_MS : expiryMs)
+    );
   }
 
   async #isFull(id: string): Promise<boolean> {

@@ -1,7 +1,7 @@
 // The in-memory ban list, against which every CONNECT is checked.
 
 import { assert } from '@robustmq/stdx/assert';
-import { type Clock, rebased } from '@robustmq/stdx/clock';
+import { ageOf, type Clock, rebased } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { TrustedAddressSet } from '../network/transport/trusted-address-set.js';
 import type { Changes, ChangesFrom } from '../storage/metadata/prefix-watcher.js';
@@ -12,6 +12,12 @@ export interface BanSubject {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly address: string;
+}
+
+interface Term {
+  /** A timestamp of the ban's start. */
+  readonly sinceMs: number;
+  readonly forMs: number;
 }
 
 /** Maximum number of local bans. When it is reached, the oldest ban is evicted. */
@@ -28,6 +34,7 @@ export class BanList {
   readonly #exact = new Map<string, Ban>();
   readonly #networks = new Map<string, { readonly ban: Ban; readonly addresses: TrustedAddressSet }>();
   readonly #own = new Map<string, Ban>();
+  readonly #terms = new WeakMap<Ban, Term>();
   readonly refused: Record<BanKind, number> = { client: 0, user: 0, address: 0 };
 
   constructor(clock: Clock, logger: Logger) {
@@ -54,25 +61,34 @@ export class BanList {
         this.#logger.error({ key }, 'a ban in the metadata has an invalid subject; ignored');
         continue;
       }
-      const ban: Ban = { ...record, untilMs: this.#endOf(record, from) };
+      const ban = this.#ending(record, this.#termOf(record, from));
       if (ban.kind === 'address') this.#networks.set(key, { ban, addresses: new TrustedAddressSet([ban.value]) });
       else this.#exact.set(key, ban);
     }
   }
 
   /**
-   * Returns a ban's expiry time on this node's clock. If the ban comes from a watch event, it was just written, so its
-   * full duration starts now. If it comes from a read, it may be old, so its stored expiry time is used.
+   * If the ban comes from a watch event, it was just written, so its full duration starts now. If it comes from a read,
+   * it may be old, so its stored start is used, unless that is in the future.
    */
-  #endOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): number | undefined {
-    if (untilMs === undefined || forMs === undefined) return untilMs;
-    const latestMs = this.#clock.wallTime() + forMs;
-    return from === 'watch' ? latestMs : Math.min(rebased(this.#clock, untilMs - forMs) + forMs, latestMs);
+  #termOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): Term | undefined {
+    if (untilMs === undefined || forMs === undefined) return undefined;
+    const startsNow = from === 'watch' || ageOf(this.#clock, untilMs - forMs) < 0;
+    return { sinceMs: startsNow ? this.#clock.wallTime() : untilMs - forMs, forMs };
   }
 
-  /** Moves the end of every ban with a step of the clock. */
+  /** Returns the ban with the end of its term on this node's clock. */
+  #ending(ban: Ban, term: Term | undefined): Ban {
+    if (term === undefined) return ban;
+    const ending = { ...ban, untilMs: rebased(this.#clock, term.sinceMs) + term.forMs };
+    this.#terms.set(ending, term);
+    return ending;
+  }
+
+  /** Moves the end of every ban with a step of the clock, unless the ban is older than the error that the step corrects. */
   shift(byMs: number): void {
-    const shifted = (ban: Ban): Ban => (ban.untilMs === undefined ? ban : { ...ban, untilMs: ban.untilMs + byMs });
+    const shifted = (ban: Ban): Ban =>
+      ban.untilMs === undefined ? ban : this.#ending({ ...ban, untilMs: ban.untilMs + byMs }, this.#terms.get(ban));
     for (const bans of [this.#exact, this.#own]) for (const [key, ban] of bans) bans.set(key, shifted(ban));
     for (const [key, { ban, addresses }] of this.#networks) this.#networks.set(key, { ban: shifted(ban), addresses });
   }

@@ -3,6 +3,8 @@
 
 export { type PreSharedKeys, parsePskFile } from '../network/transport/pre-shared-keys.js';
 export type { Loss } from '../storage/losses/data-loss-record.js';
+/** @internal */
+export { endedGraceRecorder } from '../storage/losses/ended-grace.js';
 export { LossStore } from '../storage/losses/loss-store.js';
 /** @internal */
 export type { StoredUser } from './access-store.js';

@@ -2,11 +2,7 @@
 // [alone: only a broker without peers checks its clock against stored timestamps]
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { BanStore } from '../../src/access/index.js';
-import { plausibleClocks } from '../../src/engine/session-lifecycle/fallback-clock.js';
 import { TestBroker, type TestClient } from '../../src/testing/index.js';
 
 const HOUR_MS = 3_600_000;
@@ -25,6 +21,7 @@ const payloads = (client: TestClient) =>
 function setClock({ clock }: TestBroker, toMs: number): void {
   const sinceMs = clock.now();
   clock.wallTime = () => toMs + clock.now() - sinceMs;
+  clock.steps.check();
 }
 
 const BEGINNINGS = [
@@ -74,7 +71,8 @@ describe.each(BEGINNINGS)('A broker that loses power for an hour, and whose cloc
     const late = await broker.connect();
     await late.subscribe('state');
     expect(payloads(late)).toEqual([]);
-    expect(logged).toContainEqual(expect.stringContaining('the system clock is not set'));
+    const said = machine.unsetMs < HOUR_MS ? 'the system clock is not set' : 'the system clock was set back';
+    expect(logged).toContainEqual(expect.stringContaining(said));
   });
 
   it('publishes wills and delayed messages neither years early nor years late', async () => {
@@ -122,54 +120,4 @@ it('A broker logs that its clock is earlier than its newest session', async () =
   await broker.restart();
   expect(logged.at(-1)).toContain('the system clock is behind');
   expect((await broker.connect(device('device'))).connack.sessionPresent).toBe(true);
-});
-
-describe('After a clock that was ahead', () => {
-  const DAY_MS = 24 * HOUR_MS;
-  const NOW_MS = Date.UTC(2027, 2, 1);
-
-  /** Starts a broker whose newest session is dated `aheadMs` ahead of its clock. */
-  async function startAfter(aheadMs: number) {
-    const logged: unknown[] = [];
-    const logger = { ...nullLogger, warn: (fields: unknown, text = fields) => logged.push(text) };
-    const meta = createMemoryMeta({ clock: new ManualClock() });
-    const broker = await TestBroker.start({ logger, meta });
-    setClock(broker, NOW_MS + aheadMs);
-    const client = await broker.connect(device('device'));
-    await client.subscribe('t');
-    client.link.cut();
-    await broker.advance('2s');
-    setClock(broker, NOW_MS);
-    await new BanStore(meta, broker.clock).add({
-      kind: 'client',
-      value: 'banned',
-      untilMs: NOW_MS + HOUR_MS,
-      reason: 'spam',
-    });
-    await broker.restart();
-    return { broker, meta, logged, [Symbol.asyncDispose]: () => broker.close() };
-  }
-
-  it('by years, bans still last for their duration', async () => {
-    await using started = await startAfter(700 * DAY_MS);
-    const { broker, logged } = started;
-    expect(logged.at(-1)).toContain('the system clock is not set');
-    await expect(broker.connect({ clientId: 'banned' })).rejects.toThrow('0x8a');
-    await broker.advance('61m');
-    await broker.connect({ clientId: 'banned' });
-    expect((await broker.connect(device('device'))).connack.sessionPresent).toBe(true);
-  });
-
-  it.each([DAY_MS / 2, 20_000 * DAY_MS])('by %d ms, the clock is trusted', async (aheadMs) => {
-    await using started = await startAfter(aheadMs);
-    expect(started.logged.at(-1)).toContain('the system clock is behind');
-  });
-
-  it('on another machine of the cluster, the local clock is trusted', async () => {
-    await using started = await startAfter(700 * DAY_MS);
-    const { broker, meta } = started;
-    const kept = { storage: broker.storage, meta, tenant: 'default', logger: nullLogger };
-    const { stored } = await plausibleClocks(broker.clock, { ...kept, timestampSource: 'several machines' });
-    expect(stored.wallTime()).toBe(broker.clock.wallTime());
-  });
 });

@@ -9,6 +9,6 @@ export function checkClocks(skewed: readonly { readonly node: number; readonly a
   });
   return {
     ok: true,
-    detail: `${clocks.join(', ')}, so messages and sessions may expire early. Synchronize all clocks with NTP`,
+    detail: `${clocks.join(', ')}, so messages and sessions may expire late. Synchronize all clocks with NTP`,
   };
 }

@@ -19,6 +19,7 @@ import {
   RuntimeError,
 } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
+import type { RetentionGrace } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { isHeldElsewhere } from '@robustmq/wal';
 import { readAdminToken } from '../data-directory/admin-token.js';
@@ -94,6 +95,8 @@ export interface ServerStatus {
    * compacts them.
    */
   readonly lastCompactionMs?: number;
+  /** Absent unless retention disregards a gap between this node's runs. */
+  readonly retentionGrace?: RetentionGrace;
   /** Absent until the node has read the metadata. */
   readonly backup?: BackupReport;
   /**

@@ -125,6 +125,7 @@ export class LevelDiskSpace {
     this.#levelBytes = levelBytes;
     this.#freeBytes = freeBytes;
     this.#reserveBytes = reserveFor(sizeBytes) + (freeBytes < AMPLE_BYTES ? this.#reserveForLargestTable() : 0);
+    if (this.level !== 'ample') this.#deps.clock.steps?.endGrace();
     if (!this.#isFull || freeBytes < this.#reserveBytes * RESUME_FACTOR) return;
     this.#isFull = false;
     this.#deps.logger.info({ directory: this.#directory }, 'level storage: the disk has space again');

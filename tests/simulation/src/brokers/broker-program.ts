@@ -50,7 +50,7 @@ export interface BrokerLife {
 
 interface BrokerOverrides {
   readonly options: Pick<BrokerOptions, 'engine' | 'auth' | 'quotas'>;
-  readonly deps: Pick<StartBrokerDeps, 'hooks' | 'memoryPressure' | 'callerTracksClockSteps' | 'timestampSource'>;
+  readonly deps: Pick<StartBrokerDeps, 'hooks' | 'memoryPressure' | 'callerTracksClockSteps'>;
   onStarted(broker: RunningBroker): void;
 }
 

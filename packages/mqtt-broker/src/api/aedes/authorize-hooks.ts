@@ -2,6 +2,9 @@
 // they have a timeout, and a failing handler cannot cause the loss of an acknowledged message.
 
 import { isDeepStrictEqual } from 'node:util';
+import { ageOf, systemClock } from '@robustmq/stdx/clock';
+import { STEP_MS_MIN } from '@robustmq/stdx/clock-steps';
+import type { Moment } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Subscription } from 'aedes';
 import { type Authorizer, type ClientIdentity, transferred, type Verdict } from '../../access/authorizer.js';
 import { clientKind } from '../../access/client-kinds.js';
@@ -109,6 +112,10 @@ function callSubscribe<Answer>(
 
 const isSubscription = (granted: unknown): granted is Subscription => typeof granted === 'object' && granted !== null;
 
+/** After the clock is set back, a lower timestamp may be a later one, so its age must agree. */
+const precedes = (stampMs: number, { wallMs, nowMs }: Moment): boolean =>
+  stampMs < wallMs && ageOf(systemClock, stampMs) > systemClock.now() - nowMs - STEP_MS_MIN / 2;
+
 /** As in aedes, the handler sees `retain` as the client receives it, not as the message was published. */
 export function checkForward(
   owner: ClientOwner,
@@ -118,7 +125,7 @@ export function checkForward(
 ): DeliverHookResult {
   if (client === undefined) return 'drop';
   const { publishedAtMs = 0 } = message;
-  if (publishedAtMs > 0 && publishedAtMs < client.emptiedAtMs && !retain) return 'drop';
+  if (publishedAtMs > 0 && !retain && precedes(publishedAtMs, client.emptiedAt)) return 'drop';
   if (owner.authorizeForward === DEFAULT_HANDLERS.authorizeForward || isExempt(owner, client.id)) return 'send';
   const packet = owner.numbered(message);
   packet.retain = retain;

@@ -143,6 +143,10 @@ export class SessionLifecycle {
     this.#expiries = new ExpiryTimers(clock, {
       sessions: () => registry.values(),
       onDue: (session) => this.#onExpired(session),
+      remainingMs: (session) =>
+        session.phase === 'offline' && session.offlineSinceMs !== undefined
+          ? remainingMs(session, this.#markOffline(session, -SERVE_GRACE_MS), deps)
+          : undefined,
     });
     this.unstoredWills = new UnstoredWills(clock, this.#closed.signal);
     this.shutdownWills = new ShutdownWills(clock, logger);

@@ -1,6 +1,6 @@
 // Finds and deletes this broker's offline sessions in bulk. A connected client and the queue of a bridge never match.
 
-import { type Clock, timeAgo } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { clientKind } from '../../access/client-kinds.js';
@@ -67,13 +67,16 @@ export class OfflineSessions {
   }
 
   #matcher({ offlineForSeconds, clientIdPattern = '*' }: SessionSelector): (session: Session) => boolean {
-    const latestMs = offlineForSeconds ? timeAgo(this.#deps.clock, offlineForSeconds * 1000) : Number.POSITIVE_INFINITY;
     const matchesId = nameMatcher(clientIdPattern);
     return ({ clientId, link, expirySeconds, offlineSinceMs }) =>
       link === undefined &&
       expirySeconds > 0 && // otherwise it is ending already
-      (offlineSinceMs ?? Number.POSITIVE_INFINITY) <= latestMs &&
+      this.#isOfflineFor(offlineSinceMs, offlineForSeconds) &&
       clientKind(clientId).canBeDeletedInBulk &&
       matchesId(clientId);
+  }
+
+  #isOfflineFor(sinceMs: number | undefined, seconds: number | undefined): boolean {
+    return !seconds || (sinceMs !== undefined && ageOf(this.#deps.clock, sinceMs) >= seconds * 1000);
   }
 }

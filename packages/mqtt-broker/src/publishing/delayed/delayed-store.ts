@@ -17,7 +17,7 @@ import { hash } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
-import { rebased } from '@robustmq/stdx/clock';
+import { ageOf, rebased } from '@robustmq/stdx/clock';
 import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
@@ -42,6 +42,9 @@ export interface DelayedEntry {
   readonly key: string;
   /** The due time on the clock as it is set now. */
   dueAtMs: number;
+  /** A timestamp of the start of the delay. */
+  readonly sinceMs: number;
+  readonly delayMs: number;
   readonly offset: number;
   /** The record size. */
   readonly bytes: number;
@@ -197,33 +200,42 @@ export class DelayedStore {
     this.#marks.delete(key);
     if (stage === 'unreadable') this.#onUnreadable(offset);
     if (typeof stage !== 'object') return undefined;
-    if ('dueAtMs' in stage)
+    if ('dueAtMs' in stage) {
+      const { sinceMs, delayMs } = this.#delayOf(record, stage.dueAtMs);
       return {
         key,
-        dueAtMs: this.#dueNow(record, stage.dueAtMs),
+        dueAtMs: rebased(this.#deps.clock, sinceMs) + delayMs,
+        sinceMs,
+        delayMs,
         topicHash: hash32(stage.topicName),
         level: this.#levels.levelOf(stage.topicName),
         offset,
         bytes: payload.length,
       };
+    }
     this.#marks.set(key, { key, acceptedBy: acceptorOf(key) });
     return undefined;
   }
 
-  /** Converts a stored due time, whose clock may have been stepped since or may belong to a peer. */
-  #dueNow({ tags, timestampMs }: KeyedRecord, dueAtMs: number): number {
+  /** A delay that a clock has dated in the future starts now. */
+  #delayOf({ tags, timestampMs }: KeyedRecord, dueAtMs: number): Pick<DelayedEntry, 'sinceMs' | 'delayMs'> {
     const { clock } = this.#deps;
     const tag = tags.find((one) => one.startsWith(DELAY_TAG));
     const delayMs = tag === undefined ? Math.max(0, dueAtMs - timestampMs) : Number(tag.slice(DELAY_TAG.length)) * 1000;
-    const acceptedMs = rebased(clock, dueAtMs - delayMs);
-    const nowMs = clock.wallTime();
-    if (tag === undefined) return Math.max(dueAtMs, acceptedMs + delayMs); // the storage's timestamp may be too high
-    return (acceptedMs > nowMs + CLOCK_SKEW_MS_MAX ? nowMs : acceptedMs) + delayMs;
+    const sinceMs = dueAtMs - delayMs;
+    const aheadMs = -ageOf(clock, sinceMs);
+    if (aheadMs <= CLOCK_SKEW_MS_MAX) return { sinceMs, delayMs };
+    // Without a tag, the delay is only a lower bound, because the storage's timestamp may be too high.
+    return { sinceMs: clock.wallTime(), delayMs: tag === undefined ? delayMs + aheadMs : delayMs };
   }
 
-  /** Moves every due time with a step of the clock. The order stays the same. */
-  shift(byMs: number): void {
-    for (const entry of new Set([...this.#waiting.values(), ...this.#heap])) entry.dueAtMs += byMs;
+  /** Computes the due times again. A step moves only those that its clock has dated, so the order may change. */
+  reschedule(): void {
+    const queued = [...this.#heap];
+    for (const entry of new Set([...this.#waiting.values(), ...queued]))
+      entry.dueAtMs = rebased(this.#deps.clock, entry.sinceMs) + entry.delayMs;
+    this.#heap.clear();
+    for (const entry of queued) this.#heap.push(entry);
   }
 
   /** The messages that are not published yet. */

@@ -3,7 +3,7 @@
 // Every broker reports and checks its own connections. The first listed broker also publishes the events, reports the
 // clients of stopped brokers, and deletes expired entries. It begins only when its predecessor is fenced.
 
-import { type Clock, rebased } from '@robustmq/stdx/clock';
+import { type Clock, retentionAgeOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
@@ -167,8 +167,8 @@ export class Presence {
     const event = retainedEvent(message);
     if (reporter === undefined) return event && this.#delete(message); // nothing would keep it up to date
     if (event?.state !== 'online') {
-      const dueMs = rebased(clock, message.publishedAtMs) + options.presenceExpirySeconds * 1000;
-      const isValid = event !== undefined && (clock.wallTime() < dueMs || uptime.defers(dueMs));
+      const leftMs = options.presenceExpirySeconds * 1000 - retentionAgeOf(clock, message.publishedAtMs);
+      const isValid = event !== undefined && (leftMs > 0 || uptime.defers(clock.wallTime() + leftMs));
       return (isValid && !retained.isPresenceOverLimit) || this.#publisher === undefined
         ? undefined
         : this.#delete(message);

@@ -62,7 +62,6 @@ export interface ReplaySubscriptionsDeps {
   readonly storage: ShardStorage;
   readonly reader: CachedPageReader;
   readonly clock: Clock;
-  readonly storageClock?: Clock | undefined;
   readonly logger: Logger;
   readonly stats: DeliveryStats;
   readonly tenant: string;
@@ -612,7 +611,7 @@ export class ReplaySubscriptions {
   }
 
   async #startOf(replay: ReplayCursor, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<number> {
-    const { storage, ids, knownEndOf, cursors, streams, clock, storageClock = clock } = this.#deps;
+    const { storage, ids, knownEndOf, cursors, streams, clock } = this.#deps;
     const { shard, consumer } = replay;
     const id = at(ids, shard);
     const end = () => knownEndOf(shard);
@@ -639,7 +638,7 @@ export class ReplaySubscriptions {
       if (start.kind === 'latest')
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });
     }
-    const fixed = resolveReplayStart(start, storageClock.wallTime());
+    const fixed = resolveReplayStart(start, clock.wallTime());
     const former = clientKind(replay.session.clientId).pinsReplays ? [] : streams.formerOf(replay.filter);
     if (former.length === 0 || fixed.kind === 'latest')
       return await findReplayStart(fixed, { storage, shard: id, end });

@@ -22,24 +22,37 @@ export interface ExpiringSession {
   expiryTimer: Timer | undefined;
 }
 
+interface ExpiryTimerParts<Expiring> {
+  readonly sessions: () => Iterable<Expiring>;
+  /** May be called for a session whose client has reconnected. It must not reject. */
+  readonly onDue: (session: Expiring) => Promise<void>;
+  /** Computes the time to a session's expiry from its timestamp. Returns undefined unless it waits for that. */
+  readonly remainingMs: (session: Expiring) => number | undefined;
+}
+
 export class ExpiryTimers<Expiring extends ExpiringSession> {
   readonly #clock: Clock;
   readonly #onDue: (session: Expiring) => Promise<void>;
   readonly #review: TimeSlicedLoop<Expiring>;
+  readonly #stopFollowingClock: (() => void) | undefined;
   /** A fleet that went offline together expires together. */
   readonly #expiries: BoundedTasks<Expiring>;
   #nextReview: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
-  /** `onDue` may be called for a session whose client has reconnected. It must not reject. */
-  constructor(
-    clock: Clock,
-    parts: { readonly sessions: () => Iterable<Expiring>; readonly onDue: (session: Expiring) => Promise<void> },
-  ) {
+  constructor(clock: Clock, parts: ExpiryTimerParts<Expiring>) {
     this.#clock = clock;
     this.#onDue = parts.onDue;
     this.#expiries = new BoundedTasks(clock);
     this.#review = new TimeSlicedLoop(clock, { items: parts.sessions, visit: (session) => this.#arm(session) });
+    // An expiry that was computed with a wrong clock is too early.
+    const recompute = (session: Expiring) => {
+      const isSet = session.expiresAtMs !== undefined || session.expiryTimer !== undefined;
+      const leftMs = isSet && this.#state === 'open' ? parts.remainingMs(session) : undefined;
+      if (leftMs !== undefined && leftMs > 0) this.set(session, leftMs);
+    };
+    const correction = new TimeSlicedLoop(clock, { items: parts.sessions, visit: recompute });
+    this.#stopFollowingClock = clock.steps?.onChange(() => correction.begin());
   }
 
   /** Sets or replaces a session's expiry. `leftMs` is Infinity for a session that never expires. */
@@ -54,6 +67,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
 
   cancel(session: Expiring): void {
     session.expiryTimer?.cancel();
+    session.expiryTimer = undefined;
     this.#expiries.withdraw(session);
     session.expiresAtMs = undefined;
   }
@@ -62,6 +76,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   close(): void {
     this.#state = 'closed';
     this.#nextReview?.cancel();
+    this.#stopFollowingClock?.();
   }
 
   #scanAll(): void {
@@ -124,6 +139,6 @@ export function warnIfClockIsBehind(
   if (newestMs <= nowMs + CLOCK_BACK_MS_MAX) return;
   logger.warn(
     { clock: new Date(nowMs).toISOString(), newest: new Date(newestMs).toISOString() },
-    'the system clock is behind the newest session timestamp: sessions and messages may expire late, or early once it is corrected. Set it with NTP',
+    'the system clock is behind the newest session timestamp: sessions and messages may expire late. Set it with NTP',
   );
 }

@@ -1,5 +1,6 @@
 // When an offline session expires. The interval that its client asked for is calendar time, and the server's maximum
-// is uptime.
+// is uptime. After a long gap between runs, the clock may be ahead, so a session that was due in or after the gap
+// waits for the grace.
 
 import { STARTUP_GRACE } from '@robustmq/stdx/clock-steps';
 import { SESSION_NEVER_EXPIRES } from '../../protocol/packets.js';
@@ -23,11 +24,11 @@ export function remainingMs(
   // If the request is unknown, a session at the maximum is assumed to have asked for more.
   const { requestedExpirySeconds = expirySeconds < sessionExpirySecondsMax ? expirySeconds : SESSION_NEVER_EXPIRES } =
     session;
-  const grantedLeftMs = expirySeconds * 1000 - Math.min(offlineMs, uptime.since(offlineSinceMs));
+  const upMs = Math.min(offlineMs, uptime.since(offlineSinceMs));
+  const leftMs = Math.min(requestedExpirySeconds * 1000 - offlineMs, expirySeconds * 1000 - upMs);
   const { graceLeftMs } = uptime;
-  const wasDueBeforeGrace = grantedLeftMs <= graceLeftMs - STARTUP_GRACE.durationMs;
-  return Math.min(
-    requestedExpirySeconds * 1000 - offlineMs,
-    wasDueBeforeGrace ? 0 : Math.max(grantedLeftMs, graceLeftMs),
-  );
+  if (graceLeftMs === 0) return leftMs;
+  const spansGap = offlineMs - upMs > STARTUP_GRACE.gapMs;
+  const wasDueBeforeGap = expirySeconds * 1000 - upMs <= graceLeftMs - STARTUP_GRACE.durationMs;
+  return spansGap && !wasDueBeforeGap ? Math.max(leftMs, graceLeftMs) : leftMs;
 }

@@ -24,15 +24,16 @@ interface RetentionSettingsDeps {
   readonly options: MessageShardOptions & Retention;
   readonly storage: ShardStorage;
   readonly shards: MessageShards;
-  readonly retained: { onMaxAgeChanged(): void };
+  readonly retained: { onMaxAgeChanged(change: { readonly isLower: boolean }): void };
 }
 
 /** The size limits are settings of the shards, so they are written again even if unchanged. Errors: StorageError. */
 export async function setRetention(retention: Retention, deps: RetentionSettingsDeps): Promise<void> {
   const { options, storage, shards, retained } = deps;
-  const hasRetainedAgeChanged = retention.retainedAgeSecondsMax !== options.retainedAgeSecondsMax;
+  const ageBefore = options.retainedAgeSecondsMax || Number.POSITIVE_INFINITY;
+  const age = retention.retainedAgeSecondsMax || Number.POSITIVE_INFINITY;
   Object.assign(options, retention);
-  if (hasRetainedAgeChanged) retained.onMaxAgeChanged();
+  if (age !== ageBefore) retained.onMaxAgeChanged({ isLower: age < ageBefore });
   for (const shard of shards.trimmed) {
     if (shards.retired.has(shard)) continue;
     const generation = shards.generationOf(shard);

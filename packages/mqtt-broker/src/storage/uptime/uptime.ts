@@ -5,14 +5,12 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { STARTUP_GRACE, STEP_MS_MIN } from '@robustmq/stdx/clock-steps';
+import { RUN_SAVE_INTERVAL_MS, STARTUP_GRACE, STEP_MS_MIN } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { addRun, decodeHistory, lastWallTime, type UptimeHistory, uptimeSince } from './uptime-history.js';
 
-/** The interval doubles, so that short runs are counted and an idle broker rarely writes. */
-const SAVE_INTERVAL_MS = { min: 60_000, max: STARTUP_GRACE.gapMs / 2 };
 const SAVE_WAIT_MS = 1_000;
 
 interface UptimeDeps {
@@ -83,9 +81,9 @@ export class Uptime {
     return this.graceLeftMs > 0 && dueMs > (this.#history.gap?.[1] ?? dueMs);
   }
 
-  start(intervalMs = SAVE_INTERVAL_MS.min): void {
+  start(intervalMs: number = RUN_SAVE_INTERVAL_MS.min): void {
     const fire = () => {
-      this.start(Math.min(2 * intervalMs, SAVE_INTERVAL_MS.max));
+      this.start(Math.min(2 * intervalMs, RUN_SAVE_INTERVAL_MS.max));
       void this.#save();
     };
     this.#timer = this.#deps.clock.setTimer(intervalMs, fire, 'deferrable');

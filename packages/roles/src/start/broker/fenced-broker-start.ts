@@ -13,7 +13,6 @@ export interface ClaimedBrokerDeps
   extends Pick<
     StartBrokerDeps,
     | 'clock'
-    | 'timestampSource'
     | 'prng'
     | 'hooks'
     | 'refusalLogLevel'

@@ -19,7 +19,6 @@ interface BrokerPlan {
   readonly options: BrokerOptions;
   readonly deps: Pick<
     ClaimedBrokerDeps,
-    | 'timestampSource'
     | 'hooks'
     | 'refusalLogLevel'
     | 'socketCapacity'

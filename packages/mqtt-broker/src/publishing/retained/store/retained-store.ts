@@ -18,7 +18,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
-import { rebased } from '@robustmq/stdx/clock';
+import { ageOf, rebased, retentionAgeOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
@@ -42,6 +42,7 @@ import {
 import { FENCE_RECORD, UNREACHABLE_END } from '../../../storage/log/fence-record.js';
 import { encodeStoredMessage, StoredMessage } from '../../../storage/log/stored-message.js';
 import type { Uptime } from '../../../storage/uptime/uptime.js';
+import { ChangeOrder } from './change-order.js';
 import { DeferredChanges } from './deferred-changes.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
@@ -138,6 +139,7 @@ export class RetainedStore {
   /** The topics whose message is in the trie, but not in the shard. */
   readonly #memoryOnlyTopics = new Set<string>();
   readonly #removals = new RecentRemovals();
+  readonly #order: ChangeOrder;
   /**
    * Topics whose latest change, stored or pending, came from a retransmitted packet. The value is the id of the client
    * that sent it. The oldest entries are evicted.
@@ -161,11 +163,14 @@ export class RetainedStore {
   readonly #levels = new FirstLevelUsage();
   #state: 'open' | 'closed' = 'open';
   #nextCheck: Promise<'known' | 'closed'> | undefined;
+  /** Whether the maximum age was lowered since the start. It then applies at once, whatever the clock's history. */
+  #hasLowerMaxAge = false;
   /** Number of messages that were not retained because of a limit. */
   refused = 0;
 
   private constructor(deps: RetainedStoreDeps, place: ShardDescription) {
     this.#deps = deps;
+    this.#order = new ChangeOrder(deps.clock);
     const { storage, clock, logger, losses, newBacklog, onProgress } = deps;
     this.#shard = new CompactedShardCache({ storage, clock, logger, losses, newBacklog, onProgress }, place, {
       recordsAre: 'retained messages',
@@ -209,6 +214,7 @@ export class RetainedStore {
       await store.close(); // with a partial trie, the expiry sweep would delete newer messages
       throw error;
     }
+    store.#order.onLoaded();
     return store;
   }
 
@@ -480,14 +486,19 @@ export class RetainedStore {
    * expires.
    */
   expiryOf(message: StoredMessage): number {
+    const { clock, options } = this.#deps;
     const { expiresAtMs = Number.POSITIVE_INFINITY, publishedAtMs } = message;
-    const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
-    const isAgeless = ageMsMax === 0 || this.#memoryOnlyTopics.has(message.topicName) || isPresence(message);
-    const endMs = isAgeless ? expiresAtMs : Math.min(expiresAtMs, publishedAtMs + ageMsMax);
-    return Number.isFinite(endMs) ? endMs - publishedAtMs + rebased(this.#deps.clock, publishedAtMs) : endMs;
+    const endMs = Number.isFinite(expiresAtMs)
+      ? expiresAtMs - publishedAtMs + rebased(clock, publishedAtMs)
+      : expiresAtMs;
+    const ageMsMax = options.retainedAgeSecondsMax * 1000;
+    if (ageMsMax === 0 || this.#memoryOnlyTopics.has(message.topicName) || isPresence(message)) return endMs;
+    const ageMs = (this.#hasLowerMaxAge ? ageOf : retentionAgeOf)(clock, publishedAtMs);
+    return Math.min(endMs, clock.wallTime() - ageMs + ageMsMax);
   }
 
-  onMaxAgeChanged(): void {
+  onMaxAgeChanged({ isLower }: { readonly isLower: boolean }): void {
+    this.#hasLowerMaxAge ||= isLower;
     this.#sweep.schedule();
   }
 
@@ -622,7 +633,12 @@ export class RetainedStore {
   /** Returns whether the topic's message was replaced or removed after `timeMs`. */
   isChangedSince(topicName: string, timeMs: number): boolean {
     const changedAtMs = this.changedAtMs(topicName);
-    return changedAtMs !== undefined && rebased(this.#deps.clock, changedAtMs) > rebased(this.#deps.clock, timeMs);
+    if (changedAtMs === undefined) return false;
+    const { clock } = this.#deps;
+    const sinceMs = rebased(clock, timeMs);
+    // If both times are in the future, they come from the same wrong clock.
+    const isAhead = sinceMs > clock.wallTime();
+    return (isAhead ? rebased(clock, changedAtMs) : this.#order.timeOf(topicName, changedAtMs)) > sinceMs;
   }
 
   /** Returns when the topic's message was last set or removed. */
@@ -640,10 +656,14 @@ export class RetainedStore {
     return this.#removals.topicNames();
   }
 
-  /** Like `changedAtMs()`, but includes pending writes. */
-  lastChangeMs(topicName: string): number | undefined {
-    if (this.#deferred.has(topicName)) return this.changedAtMs(topicName);
-    return this.#writesByTopic.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);
+  /** Like `changedAtMs()`, but includes pending writes. `timeMs` is on this broker's clock, as it is set now. */
+  lastChange(topicName: string): { readonly stampMs: number; readonly timeMs: number } | undefined {
+    const isDeferred = this.#deferred.has(topicName);
+    const pending = isDeferred ? undefined : this.#writesByTopic.get(topicName)?.last;
+    const stampMs = pending?.publishedAtMs ?? this.changedAtMs(topicName);
+    if (stampMs === undefined) return undefined;
+    const isStored = pending === undefined && !isDeferred;
+    return { stampMs, timeMs: isStored ? this.#order.timeOf(topicName, stampMs) : rebased(this.#deps.clock, stampMs) };
   }
 
   /** Returns the retained message of the topic. */
@@ -725,9 +745,12 @@ export class RetainedStore {
     const { key, payload } = record;
     if (this.#deferred.has(key)) return;
     if (!this.#writesByTopic.has(key)) this.#retransmissions.delete(key); // a peer made the change
-    if (payload.length === 0) this.#removals.record(removalOf(record));
+    const removal = payload.length === 0 ? removalOf(record) : undefined;
+    if (removal !== undefined) this.#removals.record(removal);
     try {
-      this.#applyStored(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
+      const message = removal === undefined ? new StoredMessage(payload) : undefined; // throws if invalid
+      this.#applyStored(key, message?.bytes);
+      this.#order.onChange(key, message?.publishedAtMs ?? removal?.removedAtMs ?? 0);
     } catch (error) {
       this.#deps.logger.error({ topic: key, error: errorMessage(error) }, 'a retained message cannot be read; skipped');
     }

@@ -1,0 +1,45 @@
+// Says when a topic was changed, on this broker's clock, so that a late will or delayed message can be ordered against it.
+//
+// A timestamp in the future comes from an earlier run or a peer whose clock was ahead. It says nothing about order, but
+// the change is no newer than its arrival here.
+
+import { type Clock, rebased } from '@robustmq/stdx/clock';
+import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
+import { deleteOldest } from './evict-oldest-map-entry.js';
+
+/** Without its entry, a change counts as old for as long as its timestamp is in the future. */
+const ARRIVALS_MAX = 100_000;
+
+export class ChangeOrder {
+  readonly #clock: Clock;
+  /** The monotonic time at which each change with a timestamp in the future arrived. */
+  readonly #arrivals = new Map<string, number>();
+  /** The small skew of healthy peers is not tracked, because that would add an entry for most of their changes. */
+  #toleranceMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  onLoaded(): void {
+    this.#toleranceMs = CLOCK_SKEW_MS_MAX;
+  }
+
+  /** Called for each stored change. */
+  onChange(topicName: string, stampMs: number): void {
+    if (this.#arrivals.size > 0) this.#arrivals.delete(topicName);
+    if (stampMs <= this.#clock.wallTime() + this.#toleranceMs) return;
+    this.#arrivals.set(topicName, Math.floor(this.#clock.now()));
+    if (this.#arrivals.size > ARRIVALS_MAX) deleteOldest(this.#arrivals);
+  }
+
+  /** Returns the time of the topic's last stored change, whose timestamp is `stampMs`. */
+  timeOf(topicName: string, stampMs: number): number {
+    const clock = this.#clock;
+    const [timeMs, nowMs] = [rebased(clock, stampMs), clock.wallTime()];
+    const arrivedMs = this.#arrivals.get(topicName);
+    if (arrivedMs !== undefined) return Math.min(timeMs, nowMs - Math.ceil(clock.now() - arrivedMs));
+    if (timeMs <= nowMs) return timeMs;
+    return stampMs <= nowMs + CLOCK_SKEW_MS_MAX ? stampMs : Number.NEGATIVE_INFINITY;
+  }
+}

@@ -1,0 +1,203 @@
+// Random histories of steps, crashes and boots with wrong clocks. The test knows the true time, and the code does not.
+
+import { describe, expect, it } from '@jest/globals';
+import { ageOf, ManualClock, retentionAgeOf, timeAgo } from './clock.js';
+import { CLOCK_SET_FROM_MS, CLOCK_SKEW_MS_MAX, STARTUP_GRACE } from './clock-steps.js';
+import { createPrng } from './prng.js';
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+const START = Date.UTC(2027, 5, 1);
+const ERRORS = [0, 0, 0, -20 * MINUTE, -2 * HOUR, -20 * DAY, -300 * DAY, 40 * MINUTE, 8 * HOUR, 365 * DAY, 3285 * DAY];
+
+/** A machine whose process stores the state of its clock as the server does. */
+class Machine {
+  trueMs = START;
+  clock = new ManualClock({ wallTimeMs: START });
+  /** The clock of the broker, which is the substitute while the machine's clock is unset. */
+  view = this.clock as Parameters<typeof ageOf>[0];
+  stored = this.clock.steps.snapshot();
+  #savedMs = START;
+
+  get errorMs() {
+    return this.view.wallTime() - this.trueMs;
+  }
+
+  save() {
+    this.stored = JSON.parse(JSON.stringify(this.clock.steps.snapshot()));
+    this.#savedMs = this.trueMs;
+  }
+
+  run(ms: number) {
+    for (let leftMs = ms; leftMs > 0; ) {
+      const partMs = Math.min(leftMs, this.#savedMs + 30 * MINUTE - this.trueMs);
+      this.clock.advance(partMs);
+      this.trueMs += partMs;
+      leftMs -= partMs;
+      if (this.trueMs - this.#savedMs >= 30 * MINUTE) this.save();
+    }
+  }
+
+  step(errorMs: number) {
+    this.clock.setWallTime(this.trueMs + errorMs);
+    this.save();
+  }
+
+  boot(errorMs: number | 'unset', { downMs = 0, crashes = false } = {}) {
+    if (!crashes) this.save();
+    this.trueMs += downMs;
+    const { steps, run } = this.stored;
+    const clock = new ManualClock({ wallTimeMs: errorMs === 'unset' ? 20_000 : this.trueMs + errorMs });
+    for (const _ of ['journal', 'node']) clock.steps.restore(steps, [], run);
+    this.clock = this.view = clock;
+    if (errorMs === 'unset') {
+      const wallTime = () => (clock.wallTime() >= CLOCK_SET_FROM_MS ? clock.wallTime() : run.lastMs + clock.now());
+      this.view = Object.assign(Object.create(null), { wallTime, steps: clock.steps });
+      clock.steps.follow(this.view);
+    }
+    this.save();
+  }
+}
+
+it.each([1, 2, 3, 4])('no timestamp is older than it is, beyond a jump ahead that looks like downtime (%i)', (part) => {
+  for (let seed = part * 10000; seed < part * 10000 + 150; seed++) {
+    const prng = createPrng(seed);
+    const machine = new Machine();
+    /** `jumpMs` sums the unseen jumps ahead since the timestamp, and `shortMs` those that the grace does not cover. */
+    const stamps: { ms: number; trueMs: number; jumpMs: number; shortMs: number }[] = [];
+    const story: string[] = [];
+    for (let event = 0; event < 7; event++) {
+      for (const _ of [1, 2]) {
+        machine.run(prng.pick([1, 7, 25, 70]) * MINUTE + Math.floor(prng.next() * MINUTE));
+        stamps.push({ ms: machine.view.wallTime(), trueMs: machine.trueMs, jumpMs: 0, shortMs: 0 });
+      }
+      const [errorMs, beforeMs, graceMs] = [prng.pick(ERRORS), machine.errorMs, machine.clock.steps.grace?.gapMs ?? 0];
+      const kind = prng.pick(['step', 'step', 'stop', 'crash', 'unset']);
+      const downMs = prng.pick([10_000, 20 * MINUTE, 3 * HOUR, 9 * DAY]);
+      story.push(`${kind} to ${errorMs / HOUR} h${kind === 'step' ? '' : ` after ${downMs / HOUR} h`}`);
+      if (kind === 'step') machine.step(errorMs);
+      else machine.boot(kind === 'unset' ? kind : errorMs, { downMs, crashes: kind !== 'stop' });
+      const jumpMs = kind === 'stop' || kind === 'crash' ? Math.max(0, errorMs - beforeMs) : 0;
+      const isGap = (machine.clock.steps.grace?.gapMs ?? 0) > graceMs;
+      for (const stamp of stamps) {
+        stamp.jumpMs += jumpMs;
+        stamp.shortMs += isGap ? 0 : Math.min(jumpMs, STARTUP_GRACE.gapMs);
+      }
+      machine.run(prng.pick([0, 3, 40]) * MINUTE);
+      for (const { ms, trueMs, jumpMs, shortMs } of stamps) {
+        const ageMs = machine.trueMs - trueMs + CLOCK_SKEW_MS_MAX;
+        const keptMs = ageMs + shortMs;
+        const problems = [
+          ageOf(machine.view, ms) > ageMs + jumpMs && 'ageOf',
+          retentionAgeOf(machine.view, ms) > keptMs && 'retentionAgeOf',
+          ms < timeAgo(machine.view, keptMs) && 'timeAgo',
+          ms < timeAgo(machine.clock, keptMs) && 'timeAgo of storage',
+        ].filter(Boolean);
+        if (problems.length > 0)
+          throw new Error(
+            `seed ${seed}: ${problems} of timestamp ${stamps.findIndex((one) => one.ms === ms)} after ${story.join(', ')}`,
+          );
+      }
+    }
+    // Whatever has happened, a corrected clock lets all data age.
+    machine.boot(0);
+    machine.clock.advance(4000 * DAY);
+    expect(Math.min(...stamps.map(({ ms }) => ageOf(machine.view, ms)))).toBeGreaterThan(300 * DAY);
+  }
+});
+
+describe('a gap between two runs', () => {
+  const afterGap = (errorMs: number, downMs = 0) => {
+    const machine = new Machine();
+    const stampMs = machine.view.wallTime();
+    machine.run(10 * MINUTE);
+    machine.boot(errorMs, { downMs });
+    return { machine, stampMs };
+  };
+
+  it('counts toward retention after a day of uptime over restarts, which a later gap does not extend', () => {
+    const { machine, stampMs } = afterGap(365 * DAY);
+    for (const downMs of [0, 2 * DAY]) {
+      machine.run(10 * HOUR);
+      machine.boot(365 * DAY, { downMs });
+    }
+    expect(machine.clock.steps.grace).toEqual({ gapMs: 367 * DAY, leftMs: 4 * HOUR });
+    expect(retentionAgeOf(machine.view, stampMs)).toBe(20 * HOUR + 10 * MINUTE);
+    expect(timeAgo(machine.view, 20 * HOUR + 10 * MINUTE)).toBe(stampMs);
+    machine.run(4 * HOUR);
+    expect([machine.clock.steps.grace, retentionAgeOf(machine.view, stampMs) > 367 * DAY]).toEqual([undefined, true]);
+  });
+
+  it('counts at once for ageOf(), and does not delay the records of the new run', () => {
+    const { machine, stampMs } = afterGap(0, 3 * HOUR);
+    const newMs = machine.view.wallTime();
+    machine.run(5 * MINUTE);
+    expect([ageOf(machine.view, stampMs), timeAgo(machine.view, 5 * MINUTE)]).toEqual([3 * HOUR + 15 * MINUTE, newMs]);
+  });
+
+  it.each(['running', 'stopped'])('disappears if the clock is corrected while the server is %s', (state) => {
+    const { machine, stampMs } = afterGap(365 * DAY);
+    const wrongMs = machine.view.wallTime();
+    machine.run(MINUTE);
+    machine.boot(365 * DAY);
+    if (state === 'running') machine.step(0);
+    else machine.boot(0);
+    machine.run(HOUR);
+    expect(machine.clock.steps.grace).toBeUndefined();
+    expect([stampMs, wrongMs].map((ms) => ageOf(machine.view, ms) / MINUTE)).toEqual([71, 60]);
+  });
+
+  it('counts at once when a disk is nearly full, if that is recorded', () => {
+    const { machine, stampMs } = afterGap(0, 3 * HOUR);
+    const { steps } = machine.clock;
+    steps.endGrace();
+    expect(retentionAgeOf(machine.view, stampMs)).toBe(10 * MINUTE);
+    const ended: unknown[] = [];
+    steps.onGraceEnded((grace) => ended.push(grace));
+    for (const _ of [1, 2]) steps.endGrace();
+    expect([ended, retentionAgeOf(machine.view, stampMs)]).toEqual([[{ gapMs: 3 * HOUR, leftMs: DAY }], 190 * MINUTE]);
+  });
+});
+
+it('a board that boots months behind, and is set while it is stopped, ages nothing', () => {
+  const machine = new Machine();
+  const stamps = [machine.view.wallTime()];
+  machine.run(MINUTE);
+  for (const _ of [1, 2]) {
+    machine.boot(-300 * DAY, { downMs: 7 * DAY });
+    machine.run(MINUTE);
+  }
+  stamps.push(machine.view.wallTime());
+  machine.boot(0);
+  expect(stamps.map((ms) => ageOf(machine.view, ms))).toEqual([7 * DAY + 3 * MINUTE, 0]);
+});
+
+describe('a skewed peer', () => {
+  it.each([2 * MINUTE, 365 * DAY])('that is %i ms behind has its timestamps measured on its own clock', (behindMs) => {
+    const clock = new ManualClock({ wallTimeMs: START });
+    clock.steps.peers.observe('peer', START - behindMs);
+    clock.advance(30_000);
+    expect([START - behindMs, START].map((ms) => ageOf(clock, ms))).toEqual([30_000, 30_000]);
+    expect(timeAgo(clock, 30_000)).toBe(START - behindMs);
+  });
+
+  it('leaves the timestamps alone that it cannot have made', () => {
+    const clock = new ManualClock({ wallTimeMs: START });
+    for (const behindMs of [0, 2 * HOUR, 2 * HOUR, 0]) {
+      clock.steps.peers.observe('peer', clock.wallTime() - behindMs);
+      clock.advance(MINUTE);
+    }
+    const ages = [START - 3 * HOUR, START - 2 * HOUR + 2 * MINUTE, START - HOUR].map((ms) => ageOf(clock, ms) / MINUTE);
+    expect(ages).toEqual([184, 2, 64]);
+    clock.advance(HOUR);
+    expect(timeAgo(clock, HOUR)).toBe(clock.wallTime() - HOUR);
+  });
+
+  it('that is ahead has its timestamps aged, and no others from the future', () => {
+    const clock = new ManualClock({ wallTimeMs: START });
+    clock.steps.peers.observe('peer', START + DAY);
+    clock.advance(MINUTE);
+    expect([START + DAY, START + HOUR].map((ms) => ageOf(clock, ms))).toEqual([MINUTE, MINUTE - HOUR]);
+  });
+});
