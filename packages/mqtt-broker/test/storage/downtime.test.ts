@@ -181,7 +181,7 @@ describe('queues [alone: days pass]', () => {
     await run('4d');
     await test.broker.publish({ topicName: 'state', payload: Buffer.from('on'), qos: 1, retain: true });
     await test.broker.close();
-    await stores.meta.transact({ when: [], then: [{ delete: { key: 'mqtt/default/uptime' } }] });
+    for (const key of ['mqtt/default/uptime', 'clock-steps/1']) await stores.meta.delete({ key });
     await boot(clock.wallTime() + 10 * DAY);
     await test.broker.publish({ topicName: 'state', payload: Buffer.from('off'), qos: 1, retain: true });
     await test.kill();
@@ -214,10 +214,11 @@ describe('queues [alone: days pass]', () => {
     expect(await received()).toEqual(KEPT);
   });
 
-  it.each([1, 7, 9])('end by the calendar if the clients asked for %i days', async (days) => {
+  it.each([1, 7, 9])('end by the calendar if the clients asked for %i days, after ten minutes', async (days) => {
     await boot(START_MS);
     await fillQueues(days * 86_400, { messageExpiryInterval: days * 86_400 });
     await restartAfter(10 * DAY);
+    await run('9m');
     expect(await received()).toEqual(DELETED);
   });
 });
@@ -226,18 +227,18 @@ it.each([
   ['5m', 1],
   ['12m', 0],
 ] as const)(
-  'a retained message is hidden but kept for ten minutes of a wrong clock (%s) [alone: restarts]',
+  'an expired retained message is hidden but kept for ten minutes of a wrong clock (%s) [alone: restarts]',
   async (wait, kept) => {
-    const engine = { retainedAgeSecondsMax: 86_400 };
+    const properties = { messageExpiryInterval: 86_400 };
     const retained = async () => {
       const client = await test.connect();
       await client.subscribe('state');
       await test.idle();
       return client.take().length;
     };
-    await boot(START_MS, engine);
-    await test.broker.publish({ topicName: 'state', payload: Buffer.from('on'), qos: 1, retain: true });
-    await restartAfter(21 * DAY, engine);
+    await boot(START_MS);
+    await test.broker.publish({ topicName: 'state', payload: Buffer.from('on'), qos: 1, retain: true, properties });
+    await restartAfter(21 * DAY);
     expect(await retained()).toBe(0);
     await run(wait);
     clock.setWallTime(clock.wallTime() - 21 * DAY);
