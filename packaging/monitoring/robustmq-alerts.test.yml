@@ -402,3 +402,57 @@ tests:
             exp_annotations:
               summary: "b is running out of memory"
               description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/reference/memory.md#resident-memory)."
+  - interval: 1m
+    input_series: # two sites from one template
+      - { series: 'up{job="robustmq",cluster="north",instance="n"}', values: 1x70 }
+      - { series: 'up{job="robustmq",cluster="south",instance="s"}', values: 1x70 }
+      - { series: 'mqtt_connections{job="robustmq",cluster="south",instance="s"}', values: 1x70 }
+      - { series: 'bridge_connected{job="robustmq",cluster="north",instance="n",bridge="centre"}', values: 0x70 }
+      - { series: 'bridge_connected{job="robustmq",cluster="south",instance="s",bridge="centre"}', values: 1x70 }
+      - { series: 'bridge_dead_letters{job="robustmq",cluster="north",instance="n",bridge="centre"}', values: 3x70 }
+      - { series: 'bridge_dead_letters{job="robustmq",cluster="south",instance="s",bridge="centre"}', values: 0x70 }
+      - { series: 'mqtt_dead_letters_bytes{job="robustmq",cluster="north",instance="n"}', values: 104857600x70 }
+      - { series: 'mqtt_dead_letters_bytes{job="robustmq",cluster="south",instance="s"}', values: 104857600x9 2147483648x60 }
+      - { series: 'journal_disk_free_bytes{job="robustmq",cluster="north",instance="n"}', values: 3e8x70 }
+      - { series: 'journal_disk_free_bytes{job="robustmq",cluster="south",instance="s"}', values: 1e11x70 }
+      - { series: 'cluster_tolerated_node_failures{job="robustmq",cluster="north",instance="n",component="messages"}', values: 0x70 }
+    alert_rule_test:
+      - { alertname: RobustMQNoFaultTolerance, eval_time: 20m }
+      - alertname: RobustMQNoBroker
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { cluster: north, job: robustmq, severity: critical }
+            exp_annotations:
+              summary: "No node serves MQTT clients"
+              description: "Run robust-server status on any node."
+      - alertname: RobustMQBridgeFailing
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { cluster: north, bridge: centre, severity: warning }
+            exp_annotations:
+              summary: "The bridge centre cannot deliver messages"
+              description: "Run robust-server bridges list for the reason."
+      - { alertname: RobustMQBridgeDeadLettersWaiting, eval_time: 30m }
+      - alertname: RobustMQBridgeDeadLettersWaiting
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: { cluster: north, bridge: centre, severity: warning }
+            exp_annotations:
+              summary: "3 dead letters of the bridge centre are undelivered"
+              description: "Run robust-server bridges list, correct the cause, and resend them (docs/bridges.md#dead-letters)."
+      - alertname: RobustMQDeadLettersLarge
+        eval_time: 8m
+        exp_alerts:
+          - &small-disk
+            exp_labels: { cluster: north, severity: warning }
+            exp_annotations:
+              summary: "Dead letters take 100MiB"
+              description: "Run robust-server status for their owners, and resend or dismiss them."
+      - alertname: RobustMQDeadLettersLarge
+        eval_time: 20m
+        exp_alerts:
+          - *small-disk
+          - exp_labels: { cluster: south, severity: warning }
+            exp_annotations:
+              summary: "Dead letters take 2GiB"
+              description: "Run robust-server status for their owners, and resend or dismiss them."

@@ -1,9 +1,12 @@
 import type { Health, NodeMetrics } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { heapLimitBytes } from '@robustmq/stdx/process-memory';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { healthProblems } from '../health/health-problems.js';
 import type { MemoryMonitor } from '../memory/memory-monitor.js';
 import type { BackupMonitor } from '../status/backup-monitor.js';
+import type { BrokerInstance } from './broker-instance.js';
 
 /** A scrape waits for the health checks, which take at most a second. */
 export function registerHealthMetric(metrics: NodeMetrics, health: Health): void {
@@ -91,5 +94,42 @@ export function registerAuditMetric(metrics: NodeMetrics, facts: { readonly audi
   metrics.counter(
     { name: 'audit_write_failures_total', help: 'Changes made through this node that are missing from the audit log.' },
     () => facts.auditFailures ?? 0,
+  );
+}
+
+/** A scrape waits this long for a count from storage, and otherwise omits the metric. */
+const STORAGE_MS_MAX = 500;
+
+export function registerDeadLetterMetrics(
+  metrics: NodeMetrics,
+  { clock, facts }: { readonly clock: Clock; readonly facts: { readonly brokerInstance?: BrokerInstance | undefined } },
+): void {
+  const inTime = async <Result>(reading: Promise<Result> | undefined): Promise<Result | undefined> => {
+    const result = reading?.catch(() => undefined);
+    return result && (await waitAtMost(clock, STORAGE_MS_MAX, result)) === 'done' ? await result : undefined;
+  };
+  metrics.gauge(
+    {
+      name: 'bridge_dead_letters',
+      help: 'The outbound dead letters of the bridge that have not been resent, counted from storage up to 10,000.',
+    },
+    async () => {
+      const owned = facts.brokerInstance?.bridges?.all.filter(({ state }) => state.kind !== 'elsewhere') ?? [];
+      const samples = owned.map(async (bridge) => {
+        const counted = await inTime(bridge.countDeadLetters());
+        return counted === undefined ? [] : [{ labels: { bridge: bridge.name }, value: counted.count }];
+      });
+      return (await Promise.all(samples)).flat();
+    },
+  );
+  metrics.gauge(
+    {
+      name: 'mqtt_dead_letters_bytes',
+      help: 'An estimate of the space that the dead letters of all queues, share groups and bridges take. Only the broker that coordinates the share groups reports it.',
+    },
+    async () => {
+      const usage = await inTime(facts.brokerInstance?.serving?.broker.admin.deadLetterSpace.measure());
+      return usage === undefined ? [] : [{ labels: {}, value: Math.round(usage.bytes) }];
+    },
   );
 }
