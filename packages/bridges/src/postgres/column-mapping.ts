@@ -84,6 +84,10 @@ export class ColumnMapping {
   }
 }
 
+/** Whether a template has only text and the values that the bridge supplies, whatever the message contains. */
+export const isSuppliedByBridge = (text: string): boolean =>
+  text.split(PLACEHOLDER).every((part, index) => index % 2 === 0 || ['id', 'time', 'received'].includes(part));
+
 /** Returns warnings about text that looks like a placeholder or an index but is treated literally. */
 export function columnWarnings(columns: Readonly<Record<string, string>>): string[] {
   return Object.entries(columns).flatMap(([column, text]) =>

@@ -71,8 +71,10 @@ const QUOTES_NO_VALUE: ReadonlySet<string | undefined> = new Set([
   'ri_ReportViolation',
   'varchar_input',
 ]);
-/** The default SQLSTATE class, which extensions such as PostGIS also use for invalid values. */
-const INTERNAL_ERRORS = /^XX/;
+/** The default SQLSTATE, which extensions such as PostGIS also use for invalid values. The rest of its class is corruption. */
+const INTERNAL_ERROR = 'XX000';
+/** The routines that stop all writes before ids wrap around. Their SQLSTATE is also that of a row that is too large. */
+const WRAPAROUND: ReadonlySet<string | undefined> = new Set(['GetNewTransactionId', 'GetNewMultiXactId']);
 const DATA_ERRORS = /^22/;
 const DIVISION_BY_ZERO = '22012';
 
@@ -120,10 +122,6 @@ export class RowInserter {
       return await this.insert(rows);
     }
     const isInvalid = isInvalidValue(error) || (await this.#isUnconvertible(error, rows));
-    if (!isInvalid && isInternal(error)) {
-      const why = `the database failed to insert a row (SQLSTATE ${error.code})`;
-      throw new BridgeError('UNREACHED', why, { unredacted: errorMessage(error) });
-    }
     const isAboutRow = isInvalid || isRefusal(error);
     // Check whether the error affects all rows. If a column or a privilege is missing, even an empty batch fails.
     if (this.rejected.size === 0 && !isAboutRow) await this.#client.query(statement, ['[]']);
@@ -145,8 +143,7 @@ export class RowInserter {
       return (await sendRows(this.#client, statement, rows, this.#timing)).rowCount ?? 0;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
-      const { severity, code = '', routine } = error;
-      if (severity === undefined || (SERVER_ERRORS.test(code) && routine !== RAISE && !isInternal(error))) throw error;
+      if (error.severity === undefined || isOutage(error)) throw error;
       await this.#client.query('ROLLBACK TO rows; RELEASE rows');
       return error;
     }
@@ -172,8 +169,9 @@ export class RowInserter {
     const text = errorMessage(error);
     const isSafe = QUOTES_NO_VALUE.has(error.routine) || (code === DIVISION_BY_ZERO && error.routine !== RAISE);
     const explanation = DATA_ERRORS.test(code) ? 'a value of the row is invalid' : 'the database rejects the row';
+    const state = `(SQLSTATE ${code})`;
     if (!where.includes('()'))
-      return isSafe ? { why: text } : { why: `${explanation} (SQLSTATE ${code})`, unredacted: text };
+      return isSafe ? { why: `${text} ${state}` } : { why: `${explanation} ${state}`, unredacted: `${text} ${state}` };
     this.#triggers ??= (
       await this.#client.query(
         `SELECT DISTINCT tgname AS name, proname AS routine
@@ -186,7 +184,7 @@ export class RowInserter {
     const triggers = this.#triggers.filter(({ routine }) => running.includes(routine));
     if (triggers.length === 0)
       return {
-        why: `${isSafe ? text : explanation} (SQLSTATE ${code})`,
+        why: `${isSafe ? text : explanation} ${state}`,
         unredacted: `${text} (${where.split('\n').at(-1)}, SQLSTATE ${code})`, // the context may quote a value too
       };
     const source = `(trigger ${triggers.map(({ name }) => name).join(' or ')}, SQLSTATE ${code})`;
@@ -243,4 +241,5 @@ const isInvalidValue = ({ code = '', routine }: DatabaseError): boolean =>
 const isRefusal = ({ code = '', routine }: DatabaseError): boolean =>
   !SERVER_ERRORS.test(code) && (RAISED_ERRORS.test(code) || routine === RAISE || routine === ROW_SECURITY);
 
-const isInternal = ({ code = '', routine }: DatabaseError): boolean => INTERNAL_ERRORS.test(code) && routine !== RAISE;
+const isOutage = ({ code = '', routine }: DatabaseError): boolean =>
+  WRAPAROUND.has(routine) || (SERVER_ERRORS.test(code) && code !== INTERNAL_ERROR && routine !== RAISE);

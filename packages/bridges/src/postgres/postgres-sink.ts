@@ -21,6 +21,7 @@ import {
 } from '@robustmq/stdx/internal/postgres-commit';
 import { extraTransferMs, SMALL_TRANSFER_BYTES } from '@robustmq/stdx/internal/transfer-time';
 import { whyNotLoaded } from '@robustmq/stdx/missing-package';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Client } from 'pg';
 import type { Reason } from '../contract/reason.js';
 import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
@@ -32,6 +33,7 @@ import { CheckpointTable } from './checkpoint-table.js';
 import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions, createSocket } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
+import { checkSampleValues } from './sample-values.js';
 import { quoted, TargetTable } from './target-table.js';
 
 /** The connect and query timeouts. */
@@ -39,6 +41,7 @@ const CONNECT_MS_MAX = 10_000;
 const QUERY_TIMEOUT_MS = 60_000;
 /** How long PostgreSQL keeps the locks of a node that has failed in the middle of a transaction. */
 const IDLE_MS_MAX = 5_000;
+const KEEP_OPEN_MS = IDLE_MS_MAX / 5;
 /** PostgreSQL counts as idle until it has decrypted the first TLS record of a query, which has up to 16 KiB. */
 const TLS_RECORD_MS = extraTransferMs(SMALL_TRANSFER_BYTES + 16 * 1024);
 const BATCH = 1000;
@@ -103,15 +106,27 @@ export class PostgresSink implements Sink {
     return this.#columns.idNames.length > 0;
   }
 
-  /** Checks the tables and privileges without changing anything. Errors: UNREACHED. */
-  async check(): Promise<string[]> {
+  /** Checks the tables, the privileges and the bridge's own values. Changes nothing. Errors: UNREACHED, INVALID_COLUMN. */
+  check(): Promise<string[]> {
+    return this.#withCheckedTables(async (client) => {
+      await checkSampleValues(this.#options.columns, { client, table: this.#table, clock: this.#clock });
+      const [partitioned] = this.#options.trustsOrigins ? await this.#table.withoutDefaultPartition(client) : [];
+      const warnings = partitioned === undefined ? [] : [noDefaultPartition(partitioned)];
+      return [`connected to the database, and ${this.#table.name} has all columns`, ...warnings];
+    });
+  }
+
+  /** Omits the samples, because a column may take the ids that this bridge happens to have. Errors: UNREACHED. */
+  connect(): Promise<void> {
+    return this.#withCheckedTables(async () => {});
+  }
+
+  async #withCheckedTables<T>(act: (client: Client) => Promise<T>): Promise<T> {
     const client = await this.#connect();
     try {
       await this.#table.check(client);
       await this.#checkpoints.exists(client);
-      const [partitioned] = this.#options.trustsOrigins ? await this.#table.withoutDefaultPartition(client) : [];
-      const warnings = partitioned === undefined ? [] : [noDefaultPartition(partitioned)];
-      return [`connected to the database, and ${this.#table.name} has all columns`, ...warnings];
+      return await act(client);
     } finally {
       await client.end();
     }
@@ -137,7 +152,8 @@ export class PostgresSink implements Sink {
       const doubtful = rejected.find(([index, { isAboutRow }]) => !isAboutRow && index > inserter.lastInserted);
       const [end = batch.length, { reason = { why: '' } } = {}] = doubtful ?? [];
       const refused = [...unreadable, ...rejected.map(([index, { reason }]) => [index, reason] as const)];
-      await storeRejected(new Map(refused.filter(([index]) => index < end && isNew(index))));
+      const reasons = new Map(refused.filter(([index]) => index < end && isNew(index)));
+      await (reasons.size === 0 ? storeRejected(reasons) : this.#keepingOpen(client, storeRejected(reasons)));
       if (mayCommit?.() === false) await client.query('ROLLBACK');
       else {
         await this.#commit(client, batch.slice(0, end));
@@ -171,6 +187,11 @@ export class PostgresSink implements Sink {
     const client = this.#client;
     this.#client = undefined;
     await client?.end();
+  }
+
+  /** Waits for the local broker, without letting the open transaction count as idle. */
+  async #keepingOpen(client: Client, storing: Promise<void>): Promise<void> {
+    while ((await waitAtMost(this.#clock, KEEP_OPEN_MS, storing)) === 'late') await client.query('SELECT');
   }
 
   #rowsOf(batch: readonly SinkMessage[], types: readonly number[]) {
