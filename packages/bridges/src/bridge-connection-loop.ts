@@ -43,6 +43,8 @@ export interface BridgeDeps {
   readonly hasStreamChanged?: () => Promise<boolean>;
   readonly resend: Pick<DeadLetterResender, 'preview' | 'request'>;
   readonly deadLetters: Pick<DeadLetterTally, 'count'>;
+  /** Whether an `out` route excludes a topic, although the queue has its messages. */
+  readonly excludes?: (topicName: string) => boolean;
   readonly hold?: () => RejectionHistory['hold'];
   readonly shortfall?: () => BridgeShortfall;
   readonly originHint?: () => string | undefined;
@@ -124,6 +126,10 @@ export class Bridge {
   /** Returns undefined if no stream stores dead letters. Errors: MetaError, StorageError. */
   countDeadLetters(): Promise<WaitingDeadLetters | undefined> {
     return this.#deps.deadLetters.count();
+  }
+
+  excludes(topicName: string): boolean {
+    return this.#deps.excludes?.(topicName) === true;
   }
 
   get shortfall(): BridgeShortfall | undefined {

@@ -291,6 +291,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     isOwner: () => isOwner(name),
     resend,
     deadLetters: new DeadLetterTally(name, deps),
+    excludes: (topicName) => options.out.lists(topicName) && options.out.find(topicName) === undefined,
     hold: () => history.hold,
     originHint: () => trust.hint,
     shortfall: () => ({

@@ -7,8 +7,8 @@ import { type Checkpoint, checkpointAfter, resumeOffset } from '../src/contract/
 import { BridgeError, prepareQueues, type Sink } from '../src/index.js';
 import { TwoBrokers, taken } from './two-brokers.js';
 
-/** A `database` is a sink that commits checkpoints with its rows. */
-export type Target = 'broker' | 'sink' | 'database';
+/** A `database` is a sink that commits checkpoints with its rows. A `webhook` keeps its acknowledgements. */
+export type Target = 'broker' | 'sink' | 'webhook' | 'database';
 
 export interface EdgeConfig {
   readonly name?: string;
@@ -109,7 +109,13 @@ export class ChangingEdge implements AsyncDisposable {
       const checkpoint = this.checkpoints.get(filter);
       return checkpoint && read && (await resumeOffset(checkpoint, { filter, read }));
     };
-    const sink = { batchMax: 3, check, write, close: async () => {} };
+    const sink = {
+      batchMax: 3,
+      check,
+      write,
+      close: async () => {},
+      keepsAcknowledgements: this.#target === 'webhook',
+    };
     return this.#target === 'database' ? { ...sink, resumeOffset: resume } : sink;
   }
 

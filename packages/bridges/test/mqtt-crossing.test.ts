@@ -165,3 +165,14 @@ it('two sites that cross at one broker, in step, end equal and then stay quiet',
   await Promise.all(bridges.map((bridge) => bridge.close()));
   await other.close();
 }, 60_000);
+
+it.each([200, 400, 1000])('values that cross end equal, if the bridge is restarted %i ms later', async (ms) => {
+  await using two = await mirrored();
+  await Promise.all([set(two.edge, 'here'), set(two.cloud, 'there')]);
+  await pass(two, ms);
+  await two.bridge.close();
+  await two.edge.restart();
+  await two.startBridge(ROUTES, { dial: two.dial });
+  await pass(two, 15_000);
+  await expectBoth(two, 'there');
+});

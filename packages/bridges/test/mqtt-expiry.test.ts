@@ -61,6 +61,23 @@ it('a dead letter whose message has expired is not resent, and stays one', async
   expect(two.arrived()).toEqual([['short', undefined]]);
 });
 
+it('a resend stores no expired dead letter again, also between others', async () => {
+  await using two = await startRejecting();
+  for (let n = 0; n < 3; n++) {
+    await two.publish(`long ${n}`, 100);
+    await two.publish(`short ${n}`, 3);
+  }
+  await two.pass(5);
+  two.target.rejects = false;
+  await two.bridge.resendDeadLetters();
+  await two.pass(10);
+  expect(two.arrived().map(([payload]) => payload)).toEqual(['long 0', 'long 1', 'long 2']);
+  expect(await two.edge.running.admin.streams.list('$refused/#')).toMatchObject([{ logEnd: 6 }]);
+  await two.bridge.resendDeadLetters({ includeExpired: true });
+  await two.pass(10);
+  expect(two.arrived().map(([payload]) => payload)).toEqual(['short 0', 'short 1', 'short 2']);
+});
+
 it.each([false, true])(
   'a publisher’s stream-offset is forwarded, but not the bridge’s own (dated: %s)',
   async (dated) => {

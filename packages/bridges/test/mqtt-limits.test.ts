@@ -146,7 +146,7 @@ describe('a bridge that is disconnected again and again', () => {
     ['its will', NOTIFY, system, /^the will on \$SYS.*: set notify_topic .* or notify = false$/],
     ['its state message', NOTIFY, published(system), /^the state message .*: set notify_topic .* or notify = false$/],
     ['a retained state message', NOTIFY, published(retained), /^the state message .*retain = false/],
-    ['QoS 1', {}, qos1, /^the QoS 1 message on a\/1: .*set max_qos = 0, which can lose messages$/],
+    ['QoS 1', {}, qos1, /^the QoS 1 message on a\/1: .*set max_qos = 0, which can lose messages\. A message on a\/1 /],
     ['QoS 1, and not its state message', NOTIFY, published(qos1), /^the QoS 1 message on a\/1: .*max_qos = 0/],
     ['a subscription', { in: ['b', 'c'] }, ({ topic }) => topic === 'c', /^the subscription to c: /],
   ])('names %s', async (_, settings, refuses, cause) => {
@@ -165,7 +165,13 @@ describe('a bridge that is disconnected again and again', () => {
   it.each<[string, LimitedService['refuses'], 0 | 1, boolean, RegExp]>([
     ['the retain flag', retained, 1, true, /^the retain flag of the message on a\/2: set retain = false$/],
     ['the retain flag at QoS 0', retained, 0, true, /^the retain flag of the message on a\/2: set retain = false$/],
-    ['a forbidden topic', ({ topic }) => topic === 'a/2', 1, false, /^the QoS 1 message on a\/2: .* topic and size$/],
+    [
+      'a forbidden topic',
+      ({ topic }) => topic === 'a/2',
+      1,
+      false,
+      /^the QoS 1 message on a\/2: .* topic and size\. .*"-a\/2" first in "out"$/,
+    ],
   ])('names %s, and not max_qos, once a message was acknowledged', async (_, refuses, qos, retain, cause) => {
     await using two = await TwoBrokers.start();
     await startWithBacklog(two, new LimitedService(refuses), {});

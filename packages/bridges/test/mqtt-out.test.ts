@@ -147,7 +147,7 @@ describe('an outbound message', () => {
     const letters = taken(here).map(({ topicName, properties }) => [topicName, properties?.userProperties?.at(-2)]);
     expect(letters.sort()).toEqual([
       ['$refused/cloud/x/large', ['reason', 'it is too large for the remote broker']],
-      ['$refused/cloud/x/secret', ['reason', 'the remote broker does not authorize it']],
+      ['$refused/cloud/x/secret', ['reason', 'the remote broker does not authorize it (reason code 0x87)']],
     ]);
     expect(two.bridge.stats).toMatchObject({ sent: 1, refused: 2 });
   });

@@ -2,7 +2,10 @@
 
 import { expect, it } from '@jest/globals';
 import type { TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
+import { createPrng } from '@robustmq/stdx/prng';
+import { prepareQueues } from '../src/index.js';
 import { WebhookSink } from '../src/webhook/webhook-sink.js';
 import { TwoBrokers, taken } from './two-brokers.js';
 
@@ -49,7 +52,14 @@ async function start(edge: TestBrokerOptions = { engine: { streams: ['refused $r
     service.delayMs = 0;
     return Promise.all([two[Symbol.asyncDispose](), two.clock.advanceAndSettle(1000)]).then(() => {});
   };
-  return { two, bridge, service, publish, pass, deadLetters, [Symbol.asyncDispose]: close };
+  const restart = async (out: readonly string[]) => {
+    await two.bridge.close();
+    await two.edge.restart();
+    const queues = { configured: { cloud: { url: [url], out } }, removed: [] };
+    await prepareQueues(queues, { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) });
+    await two.startBridge({ url: [url], out }, { createSink });
+  };
+  return { two, bridge, restart, service, publish, pass, deadLetters, [Symbol.asyncDispose]: close };
 }
 
 it('a busy topic does not delay the others', async () => {
@@ -168,4 +178,39 @@ it('dead letters outlive their messages, which are resent only on request', asyn
   expect((await run.deadLetters()).at(-1)?.properties?.userProperties).toContainEqual(['reason', 'status 400']);
   expect(await resend(true)).toEqual({ letters: 1, expired: 0, accepted: ['short'] });
   expect(run.bridge.stats.expired).toBe(0);
+});
+
+it.each([[[]], [['all t/#']]])('with the streams %j, graceful restarts repeat no answered call', async (streams) => {
+  await using run = await start({ engine: { streams } });
+  run.service.statusOf = (payload) => (payload.startsWith('busy') ? 503 : 200);
+  await run.publish('busy', numbered('busy', 30));
+  await run.publish('order/+', numbered('order', 100));
+  await run.pass(2);
+  await run.restart(['t/#']);
+  await run.pass(2);
+  run.service.statusOf = () => 200;
+  await run.restart(['t/#']);
+  await run.pass(2);
+  expect(run.service.accepted).toEqual([...numbered('order', 100), ...numbered('busy', 30)]);
+});
+
+it.each([
+  [[], ['t/other']],
+  [[], ['t/busy', 't/other']],
+  [['all t/#'], ['t/other']],
+  [['all t/#'], ['t/busy', 't/other']],
+  [['all t/#'], ['#']],
+])('with the streams %j, a restart with the routes %j delivers the waiting calls in order', async (streams, out) => {
+  await using run = await start({ engine: { streams } });
+  run.service.statusOf = (payload) => (payload.startsWith('busy') ? 503 : 200);
+  await run.publish('busy', numbered('busy', 30));
+  await run.publish('order/+', numbered('order', 100));
+  await run.pass(2);
+  run.service.statusOf = () => 200;
+  await run.restart(out);
+  await run.publish('other', ['new']);
+  await run.pass(5);
+  const distinct = [...new Set(run.service.accepted)];
+  expect(distinct.filter((one) => one.startsWith('busy'))).toEqual(numbered('busy', 30));
+  expect(distinct).toHaveLength(131);
 });

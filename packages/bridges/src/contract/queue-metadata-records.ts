@@ -57,6 +57,8 @@ export interface RetainedRecord {
   readonly syncedMs: number;
   /** The filters to which `syncedMs` applies. */
   readonly filters: readonly string[];
+  /** The topics whose values may have crossed when the connection ended (mqtt/crossed-values.ts). */
+  readonly unconfirmed?: readonly string[] | undefined;
 }
 
 /** The store for these records. All methods may throw MetaError. */

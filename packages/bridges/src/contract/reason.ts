@@ -10,3 +10,12 @@ export interface Reason {
   /** Whether the message has an invalid or conflicting value. That says nothing about the target, and starts no hold. */
   readonly isInvalid?: boolean;
 }
+
+/**
+ * A dead letter stores only the text of its reason. The bridge writes the code at its start for a webhook, and at its end
+ * for other targets, so a target's answer cannot pass for one.
+ */
+const CODE = /^status \d{3}\b|(?:SQLSTATE [\dA-Z]{5}|reason code 0x[\da-f]{2}|Kafka error \d{1,3})(?=\)$)/;
+
+/** Returns the target's status or error code in the reason of a dead letter, if it has one. */
+export const codeIn = (reason: string): string | undefined => CODE.exec(reason)?.[0];

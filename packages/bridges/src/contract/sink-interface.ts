@@ -102,6 +102,8 @@ export interface Sink {
    * Other targets get a new id, because they may remember their rejection of the old one.
    */
   readonly keepsIds?: boolean;
+  /** Whether a graceful restart must remember what the target has accepted behind an unacknowledged message. */
+  readonly keepsAcknowledgements?: boolean;
   /**
    * Connects without writing, and returns the findings. If a sink lacks this method, it connects on the first write().
    */

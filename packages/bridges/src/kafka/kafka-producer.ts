@@ -245,7 +245,7 @@ export class KafkaProducer {
     } else {
       if (attempts > 1) this.#forgetProducer();
       const half = Math.ceil(records.length / 2);
-      if (records.length === 1) settle(batches.splice(0, 1), { kind: 'refused', why });
+      if (records.length === 1) settle(batches.splice(0, 1), refusal(why, errorCode));
       else batches.splice(0, 1, batchOf(records.slice(0, half)), batchOf(records.slice(half)));
     }
     return 'continue';
@@ -263,7 +263,7 @@ export class KafkaProducer {
     if (needsNewProducer(errorCode)) this.#forgetProducer();
     if (isGone || isRefused) {
       if (at(batches, 0).attempts > (isGone || leaders === undefined ? 0 : 1)) this.#forgetProducer();
-      settle(batches.splice(0), { kind: isGone ? 'deferred' : 'refused', why });
+      settle(batches.splice(0), isGone ? { kind: 'deferred', why } : refusal(why, errorCode));
     } else {
       this.#defer(partition, { why });
       this.#topics.expire(topic);
@@ -353,3 +353,6 @@ function unreachedMessage(error: unknown): string {
   if (error instanceof BridgeError && error.code === 'UNREACHED') return error.message;
   throw error;
 }
+
+const refusal = (why: string, errorCode: number) =>
+  ({ kind: 'refused', why: `${why} (Kafka error ${errorCode})` }) as const;

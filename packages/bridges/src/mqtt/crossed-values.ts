@@ -6,6 +6,7 @@
 //   - A remote value that arrives after the confirmation is newer on both brokers, so nothing has crossed.
 //   - Otherwise, if the local broker's value came through this bridge, it may have crossed, and is sent back.
 //   - A value that is sent back can be crossed in turn, so it is tracked like any other. The latest one wins.
+//   - The topics that are open when a connection ends are stored with the sync time, for a restart or another node.
 //
 // A wrong suspicion only repeats a value.
 
@@ -78,6 +79,18 @@ export class CrossedValues {
 
   #isIdleSince(idleAt: number | undefined): boolean {
     return idleAt !== undefined && idleAt === this.#idleAt;
+  }
+
+  /** The topics whose values may still have to be sent back. */
+  get unconfirmed(): string[] {
+    return [...this.#sent.keys()];
+  }
+
+  /** Adds the topics that an earlier process or another node has left open. */
+  restore(topicNames: readonly string[]): void {
+    for (const topicName of topicNames)
+      if (!this.#sent.has(topicName) && this.#deps.isMirrored(topicName))
+        this.#sent.set(topicName, this.#entry(undefined));
   }
 
   onInbound(): void {

@@ -3,6 +3,7 @@
 
 import { splitRejection } from '@robustmq/mqtt-broker/client/internal';
 import { deadLetterPrefix, isInbound } from '../contract/dead-letter-format.js';
+import { codeIn } from '../contract/reason.js';
 import { deadLetterStreamOf } from './dead-letter-space.js';
 import { COUNTED_MAX, type DeadLetterResenderDeps, pendingDeadLetters } from './resend-dead-letters.js';
 
@@ -13,7 +14,13 @@ export interface WaitingDeadLetters {
   readonly stream: string;
   readonly firstOffset?: number;
   /** The latest one that was counted. Its reason may quote the message. */
-  readonly latest?: { readonly offset: number; readonly topicName: string; readonly reason: string | undefined };
+  readonly latest?: {
+    readonly offset: number;
+    readonly topicName: string;
+    readonly reason: string | undefined;
+    /** The status or error code in the reason, which anyone may see. */
+    readonly code: string | undefined;
+  };
 }
 
 interface Progress {
@@ -73,7 +80,9 @@ export class DeadLetterTally {
         count: count + 1,
         firstOffset: Math.min(firstOffset, offset),
         latest:
-          latest && latest.offset > offset ? latest : { offset, topicName: topicName.slice(prefix.length), reason },
+          latest && latest.offset > offset
+            ? latest
+            : { offset, topicName: topicName.slice(prefix.length), reason, code: codeIn(reason ?? '') },
       };
     }
     this.#known = { waiting, source, logEnd, next: Math.max(known?.logEnd ?? 0, (waiting.latest?.offset ?? -1) + 1) };

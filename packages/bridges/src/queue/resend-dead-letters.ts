@@ -1,8 +1,8 @@
 // Resends the dead letters of a bridge. They are not republished. Instead, the bridge's session subscribes to their
-// offset range and drains it like the backlog of a retired filter. No other subscriber receives them, and a resend
+// offset ranges and drains them like the backlog of a retired filter. No other subscriber receives them, and a resend
 // survives a restart. The queue record stores the last resent offset, so that each dead letter is resent once.
-// One in the range that has expired or has no route is therefore stored again, where a later resend finds it. The range
-// leaves out the expired ones at both ends, which are usually all of them, because their copies could fill the stream.
+// One in a range that has expired or has no route is therefore stored again, where a later resend finds it. The ranges
+// leave out the expired ones, as far as the record can list them, because their copies could fill the stream.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { deadLetterPrefix, deadlineOf, isInbound } from '../contract/dead-letter-format.js';
@@ -113,25 +113,31 @@ export async function queueDeadLetters(
     }
   }
   const kept = includeExpired ? [] : ranges.splice(0);
-  const skips = !includeExpired && kept.length < SKIPPED_RANGES_MAX;
-  let start: number | undefined;
-  let from: number | undefined;
   let last: StreamEntry | undefined;
+  let open: { from: number; until: number } | undefined;
+  /** Where the expired dead letters after `last` begin. */
+  let expiredFrom: number | undefined;
   for await (const letter of fresh) {
-    start ??= letter.position;
-    if (skips && hasExpired(letter, clock)) continue;
-    from ??= letter.position;
+    const { position } = letter;
+    if (!includeExpired && hasExpired(letter, clock)) {
+      expiredFrom ??= position;
+      continue;
+    }
+    const skips = expiredFrom !== undefined && kept.length < SKIPPED_RANGES_MAX;
+    if (skips) kept.push({ from: expiredFrom ?? position, until: position });
+    if (skips || open === undefined) {
+      open = { from: skips ? position : (expiredFrom ?? position), until: position };
+      ranges.push(open);
+    }
+    open.until = position + 1;
     last = letter;
+    expiredFrom = undefined;
   }
   const record = await records.get(name);
   const shard = broker.admin.bridges.shardOf(filterOf(name));
   if (record === undefined || shard === undefined) return;
   let resent: Resent = record.resent ?? { next: 0 };
-  if (start !== undefined && from !== undefined && last !== undefined) {
-    resent = { next: last.position + 1, last: { shard, publishedAtMs: last.publishedAtMs } };
-    ranges.push({ from, until: resent.next });
-    if (start < from) kept.push({ from: start, until: from });
-  }
+  if (last !== undefined) resent = { next: last.position + 1, last: { shard, publishedAtMs: last.publishedAtMs } };
   if (ranges.length === 0) return;
   const local = await connectLocal({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
   try {

@@ -65,6 +65,7 @@ class TimedOut extends NoResponse {
 const isSuccess = (status: number): boolean => status >= 200 && status < 300;
 
 export class WebhookSink implements Sink {
+  readonly keepsAcknowledgements = true;
   readonly #options: WebhookOptions;
   readonly #clock: Clock;
   readonly #post: HttpClient;

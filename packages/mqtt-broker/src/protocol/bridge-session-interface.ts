@@ -57,6 +57,11 @@ export interface BridgeSessions {
    */
   markBacklog(clientId: string): () => Promise<boolean>;
   /**
+   * Sets whether a graceful shutdown or a migration keeps the session's messages in flight. Otherwise the bridge resumes
+   * at its oldest unacknowledged message, and receives the later ones again. Default false, also after a restart.
+   */
+  keepInflight(clientId: string, options: { readonly isKept: boolean }): void;
+  /**
    * Yields the messages that wait behind a full send window, and none if the window has room. `offsets` records the
    * progress, so that the next call continues with the last message that was yielded. Errors: StorageError.
    */

@@ -171,6 +171,8 @@ export class Session implements Consumer {
   declare private transferable: true | undefined;
   /** Only a bridge that has needed them gets the property. */
   declare private spans: readonly ReplaySpan[] | undefined;
+  /** Only a bridge gets the property; see BridgeSessions.keepInflight(). */
+  declare asksToKeepInflight: boolean | undefined;
   /** The session's first epoch. `epoch` is the latest, and increases with every connection. */
   born = 0;
   /** The log end offsets of the message shards when the session was created. */
@@ -215,7 +217,7 @@ export class Session implements Consumer {
 
   /** Whether a graceful shutdown and a migration keep its QoS 1 messages in flight. */
   get keepsInflight(): boolean {
-    return this.lifetime === 'durable' && clientKind(this.clientId).keepsInflight;
+    return this.lifetime === 'durable' && (clientKind(this.clientId).keepsInflight || this.asksToKeepInflight === true);
   }
 
   /** Created on first use, because most clients never publish at QoS 2. */
