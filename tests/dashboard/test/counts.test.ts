@@ -28,7 +28,8 @@ async function start(): Promise<void> {
     'mqtt.auth.anonymous': 'loopback',
     'mqtt.acl.default': 'allow',
     'bridges.erp.url': webhook.url,
-    'bridges.erp.out': '["orders/#"]',
+    'bridges.erp.out': '["-uns/debug", "orders/#", "uns/#"]',
+    'streams.uns.filter': 'uns/#',
   };
   server = new ServerProcess({ dataPath, set });
   url = `mqtt://${(await server.ready()).mqtt}`;
@@ -76,12 +77,19 @@ inBrowser('a bridge', () => {
     await publish('orders/new', 'p3');
     await counted(3);
     await restart();
-    expect((await runCommand(['bridges', 'list', '--data-path', dataPath])).stdout).toContain('3 dead letters');
+    expect((await runCommand(['bridges', 'list', '--data-path', dataPath])).stdout).toMatch(
+      /3 dead letters.*status 400: unknown part p3/,
+    );
     const { token } = await operator.api('POST', '/api-tokens', { name: 'viewer', role: 'view' });
     const page = await operator.view('overview');
     const headers = { authorization: `Bearer ${token}` };
     const asViewer = await (await fetch(new URL('/api/v2/bridges/erp', page.url()), { headers })).text();
     expect([asViewer.includes('"count":3'), asViewer.includes('unknown part')]).toEqual([true, false]);
+    const listed = await runCommand(['bridges', 'list', '--url', new URL(page.url()).origin, '--token', token]);
+    expect(listed.stdout).toMatch(/3 dead letters.*the last with status 400\n/);
+    const metrics = await (await fetch(new URL('/metrics', page.url()))).text();
+    expect(metrics).toMatch(/^bridge_dead_letters\{.*bridge="erp".*\} 3$/m);
+    expect(metrics).toMatch(/^mqtt_dead_letters_bytes\S* [1-9]/m);
 
     await shows(page, '3 dead letters of the bridge erp.');
     await page.getByRole('link', { name: 'Show the bridges' }).click();
@@ -107,6 +115,9 @@ inBrowser('a bridge', () => {
     webhook.state.status = 400;
     for (let n = 0; n < 25; n++) await publish('orders/new', `h${n}`);
     await eventually(async () => expect((await operator.api('GET', '/bridges/erp')).heldMessages).toBeGreaterThan(0));
+    expect((await runCommand(['status', '--no-json', '--data-path', dataPath])).stdout).toContain(
+      'erp is failing: the target rejects',
+    );
     const page = await operator.view('overview');
     await shows(page, 'The bridge erp is failing: the target rejects every message');
     await page.getByRole('link', { name: 'Show the bridges' }).click();
@@ -117,6 +128,19 @@ inBrowser('a bridge', () => {
     webhook.state.status = 200;
     await publish('orders/new', 'fine');
     await eventually(() => expect(webhook.state.accepted).toContain('fine'));
+  });
+
+  test('that reads a stream is shown with it, and with the user of the plant that publishes', async () => {
+    await operator.api('POST', '/users', { username: 'plant1', password: 'a long password' });
+    const plant = await connect(url, { clientId: 'd6dcbf56-centre', username: 'plant1', password: 'a long password' });
+    const page = await operator.view('overview');
+    await eventually(async () => {
+      await plant.publishAsync('uns/press', '1', { qos: 1 });
+      for (const text of ['plant1 (d6dcbf56', 'stream uns', '$bridge/erp'])
+        expect(await page.getByText(text).count()).toBeGreaterThan(0);
+    });
+    expect((await why('topic=uns/press')).message).toMatch(/^1 client subscribed .* The stream uns stores/);
+    expect((await why('topic=uns/debug')).message).toMatch(/^No client is subscribed .* The stream uns stores/);
   });
 
   test('whose target fails is not said to deliver, and can be retried', async () => {

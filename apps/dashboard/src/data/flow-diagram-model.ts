@@ -60,6 +60,12 @@ export function diagramOf(flow: MessageFlow): Picture {
     const to = client === null ? moreReceivers.id : (receiverIds.get(client) ?? client);
     return { from: middleOf(path), to, rate, outcome: outcomes.get(client) ?? 'arrives' };
   });
+  const { streamEdges = [] } = flow;
+  const streams = [...new Set(streamEdges.map(({ stream }) => stream))].map(
+    (name): FlowItem => ({ id: `stream ${name}`, note: 'stored', href: link('streams', { name }) }),
+  );
+  for (const { topic: path, stream, messagesPerSecond: rate } of streamEdges)
+    right.push({ from: middleOf(path), to: `stream ${stream}`, rate, outcome: 'arrives' });
   const nobody = mayHoldData(flow.unreachableNodes).length > 0 ? 'subscribers unknown' : NO_SUBSCRIBERS;
   return {
     columns: [
@@ -68,6 +74,7 @@ export function diagramOf(flow: MessageFlow): Picture {
       [
         ...receivers,
         ...(flow.otherSubscribers.clientCount > 0 ? [moreReceivers] : []),
+        ...streams,
         ...(right.length === 0 ? [{ id: nobody, note: '' }] : []),
       ],
     ],
@@ -115,8 +122,12 @@ function publisherItem({
   clientId: client,
   messagesPerSecond: rate,
   clientCount: count,
+  username,
 }: MessageFlow['publishers'][number]): FlowItem {
   const note = `${formatCompact(rate)}/s`;
+  // A generated client id, such as that of another site's bridge, does not say who the client is.
+  if (count === undefined && username !== undefined && !client.includes(username))
+    return { ...clientItem(client, note), id: `${username} (${client})` };
   if (count === undefined) return clientItem(client, note);
   return { id: `${client} (${formatInteger(count)})`, note, href: link('clients', { q: client.slice(0, -1) }) };
 }

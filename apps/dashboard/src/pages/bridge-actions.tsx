@@ -9,7 +9,7 @@ import { formatInteger } from '../format.js';
 /** The dead letters that wait for a resend, with the target's answer. */
 export function WaitingDeadLetters({ bridge: { name, deadLetters } }: { bridge: Bridge }): JSX.Element {
   if (deadLetters === undefined) return <span class="dim">not counted</span>;
-  const { count, hasMore, stream, firstOffset, lastReason } = deadLetters;
+  const { count, hasMore, stream, firstOffset, lastCode, lastReason = lastCode } = deadLetters;
   if (count === 0) return <>none</>;
   const text = `${hasMore ? 'more than ' : ''}${formatInteger(count)} waiting`;
   const query = { name: stream, filter: `$refused/${name}/#`, offset: String(firstOffset ?? 0) };

@@ -11,6 +11,10 @@ export const BRIDGE_SHORTFALL = {
       hasMore: z.boolean().describe('Whether counting stopped at that limit.'),
       stream: z.string().describe('The stream that stores them, under `$refused/NAME/`.'),
       firstOffset: z.number().optional(),
+      lastCode: z
+        .string()
+        .optional()
+        .describe("The target's status or error code for the last one counted, such as `status 400`."),
       lastReason: z
         .string()
         .optional()

@@ -96,6 +96,7 @@ export const MessageFlow = z.object({
     z.object({
       clientId: z.string(),
       messagesPerSecond,
+      username: z.string().optional(),
       clientCount: z.number().optional().describe('For a group: the clients with the prefix in `clientId`.'),
     }),
   ),
@@ -120,6 +121,10 @@ export const MessageFlow = z.object({
   otherSubscribers: others,
   publishEdges: edges,
   deliveryEdges: edges,
+  streamEdges: z
+    .array(z.object({ topic: z.string(), stream: z.string(), messagesPerSecond }))
+    .optional()
+    .describe('The streams that store these topics, if any do.'),
   unreachableNodes,
 });
 export type MessageFlow = z.infer<typeof MessageFlow>;

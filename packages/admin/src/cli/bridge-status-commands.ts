@@ -10,23 +10,36 @@ import {
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { toBridge, toOrphanedQueue } from '../operations/bridges.js';
+import type { Reports } from '../http-api/node-reports.js';
+import { bridgeOperations, toBridge, toOrphanedQueue } from '../operations/bridges.js';
 import type { CommandContext } from './command-context.js';
 import type { RemoteFlags } from './config-flags.js';
 import { withStoredConfig } from './stored-config-source.js';
 
 /** Uses the report of the brokers, which needs no metadata. */
-export async function listBridges(
-  { url }: RemoteFlags,
-  { client, load, remarkEmpty, result }: CommandContext,
-): Promise<undefined> {
+export async function listBridges({ url }: RemoteFlags, context: CommandContext): Promise<undefined> {
+  const { client, load, remarkEmpty, result } = context;
   const configured = url === undefined ? Object.keys((await withStoredConfig(load())).config.bridges) : [];
-  const bridges = allBridges(await client.report('brokers'), configured);
+  const bridges = allBridges(await withAnswers(await client.report('brokers'), context), configured);
   if (bridges.length === 0) remarkEmpty('no bridges are configured', 'see docs/bridges.md');
   return result(
     bridges.map(({ item }) => item),
     bridges.map(({ line }) => line),
   );
+}
+
+/** The report may be open to anyone, so it lacks the targets' answers. The operation adds those that the caller may read. */
+async function withAnswers(report: Reports['brokers'], { client }: CommandContext): Promise<Reports['brokers']> {
+  if (!report.bridges?.some(({ bridges }) => bridges.some(({ deadLetters }) => deadLetters?.count))) return report;
+  const { items = [] } = (await client.call(bridgeOperations.listBridges, {}).catch(() => undefined)) ?? {};
+  const bridges = report.bridges.map((answer) => ({
+    ...answer,
+    bridges: answer.bridges.map((bridge) => {
+      const read = items.find(({ name, nodeId }) => name === bridge.name && nodeId === answer.node);
+      return { ...bridge, deadLetters: read?.deadLetters ?? bridge.deadLetters };
+    }),
+  }));
+  return { ...report, bridges };
 }
 
 interface DescribedBridge {

@@ -72,12 +72,25 @@ async function deadLettersOf(node: Node, cluster: () => Promise<PeerQueryFanOut>
   return queues.length === 0 ? undefined : queues.sort((one, other) => other.count - one.count);
 }
 
+/** A cause may name a topic. Returns undefined if no bridge fails, or the brokers do not respond in time. */
+async function failingBridgesOf(node: Node, cluster: () => Promise<PeerQueryFanOut>) {
+  if (node.facts.brokerInstance?.bridges === undefined || !mayNameClients(node.config, 'status')) return undefined;
+  let failing: { name: string; why: string }[] = [];
+  const ask = async (): Promise<void> => {
+    const { answers } = await (await cluster()).query('bridges', {});
+    failing = answers.flatMap(({ bridges }) => bridges.flatMap(({ name, why }) => (why ? { name, why } : [])));
+  };
+  await waitAtMost(node.clock, BACKLOGS_MS_MAX, Promise.allSettled([ask()]));
+  return failing.length === 0 ? undefined : failing;
+}
+
 async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Promise<object> {
   const { app, config, roles, steps, directory, health, facts } = node;
-  const [backup, faultTolerance, deadLetters, backlogs] = await Promise.all([
+  const [backup, faultTolerance, deadLetters, failingBridges, backlogs] = await Promise.all([
     facts.cluster?.backups.report(),
     facts.cluster?.faultTolerance.report(),
     deadLettersOf(node, cluster),
+    failingBridgesOf(node, cluster),
     mayNameClients(config, 'status') ? reportBacklogs(node, BACKLOGS_MS_MAX) : undefined,
   ]);
   const { activeBroker, serving } = facts.brokerInstance ?? {};
@@ -112,6 +125,7 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     hosts: nodeHosts(node),
     backup,
     deadLetters,
+    failingBridges,
     backlogs,
     dashboard: hasDashboard(node),
     ...(serving

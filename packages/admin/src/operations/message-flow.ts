@@ -54,6 +54,8 @@ async function currentFlow(
     .filter(({ group }) => topics.shown.has(group));
   const receiving = await cluster.query('flow', { topics: request, groupSubscribers });
   const received = receiving.answers.flatMap(({ receivers }) => receivers);
+  // Each node was asked for the topics of all, so one answer has the whole rate.
+  const stored = receiving.answers.find(({ streams }) => streams !== undefined)?.streams ?? [];
 
   const publishers = publishing.answers.flatMap((response) => response.publishers);
   const left = busiest(publishers, ({ client }) => client, SIDE_MAX);
@@ -67,6 +69,7 @@ async function currentFlow(
       clientId,
       messagesPerSecond: roundedRate(rate),
       clientCount: groupSize(clientId, publishers),
+      username: publishers.find(({ client, user }) => client === clientId && user !== undefined)?.user,
     })),
     otherPublishers: {
       clientCount: hidden.reduce((sum, { count = 1 }) => sum + count, 0),
@@ -84,6 +87,13 @@ async function currentFlow(
     },
     publishEdges: edges(shownPublished, left.shown),
     deliveryEdges: edges(received, right.shown),
+    ...(stored.length > 0 && {
+      streamEdges: stored.map(({ group, stream, rate }) => ({
+        topic: group,
+        stream,
+        messagesPerSecond: roundedRate(rate),
+      })),
+    }),
     unreachableNodes: toUnreachableNodes([...publishing.missing, ...receiving.missing]),
   };
 }

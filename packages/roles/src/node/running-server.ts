@@ -77,6 +77,8 @@ export interface ServerStatus {
   readonly metadata?: MetadataStatus;
   /** Absent on a single node. */
   readonly faultTolerance?: FaultToleranceReport;
+  /** The bridges that do not deliver, with the cause. Absent in the same case as `backlogs`. */
+  readonly failingBridges?: readonly { readonly name: string; readonly why: string }[];
   /** The queues that have dead letters, those with the most first. */
   readonly deadLetters?: readonly { readonly queue: string; readonly count: number }[];
   /** The unreachable nodes: those that are down without a graceful shutdown. */

@@ -403,6 +403,19 @@ export class ReplaySubscriptions {
     });
   }
 
+  /** Returns the stream that stores a new message of the topic, and the replays that will read it. */
+  destinationOf(topicName: string): { readonly stream?: string; readonly replays: readonly ReplayCursor[] } {
+    const stream = this.#deps.streams.covering(topicName);
+    if (stream === undefined) return { replays: [] };
+    const matching = [...(this.#byShard.get(stream.shard)?.matching(topicName) ?? [])];
+    return { stream: stream.name, replays: matching.filter(({ until }) => until === undefined) };
+  }
+
+  /** Whether a new message would wait in the log. */
+  isBehind(replay: ReplayCursor): boolean {
+    return !canTake(replay) || this.#lagging.get(replay.session)?.has(replay) === true;
+  }
+
   hasReplaysIn(shard: number): boolean {
     return this.#byShard.has(shard);
   }

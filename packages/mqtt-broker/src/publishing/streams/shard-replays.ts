@@ -31,6 +31,10 @@ export class ShardReplays implements Followed {
     this.#visitedForEachMessage.delete(replay);
   }
 
+  matching(topicName: string): Iterable<ReplayCursor> {
+    return this.#replays.matching(topicName);
+  }
+
   /** Stops visiting a lagging replay that something else will wake. */
   park(replay: ReplayCursor): void {
     this.#visitedForEachMessage.delete(replay);
