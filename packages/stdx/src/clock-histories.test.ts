@@ -79,10 +79,11 @@ it.each([1, 2, 3, 4])('no timestamp is older than it is, beyond a jump ahead tha
       if (kind === 'step') machine.step(errorMs);
       else machine.boot(kind === 'unset' ? kind : errorMs, { downMs, crashes: kind !== 'stop' });
       const jumpMs = kind === 'stop' || kind === 'crash' ? Math.max(0, errorMs - beforeMs) : 0;
-      const isGap = (machine.clock.steps.grace?.gapMs ?? 0) > graceMs;
+      const gapMs = machine.clock.steps.grace?.gapMs ?? 0; // a correction may leave less than an hour of it
+      const isGap = gapMs > graceMs;
       for (const stamp of stamps) {
         stamp.jumpMs += jumpMs;
-        stamp.shortMs += isGap ? 0 : Math.min(jumpMs, STARTUP_GRACE.gapMs);
+        stamp.shortMs += isGap ? 0 : Math.min(gapMs < graceMs ? stamp.jumpMs : jumpMs, STARTUP_GRACE.gapMs);
       }
       machine.run(prng.pick([0, 3, 40]) * MINUTE);
       for (const { ms, trueMs, jumpMs, shortMs } of stamps) {

@@ -80,7 +80,7 @@ export function withStep({ steps, downtimeMs }: Restart, step: ClockStep): Resta
     if (one.kind !== 'gap') return one;
     const byMs = one.byMs - leftMs;
     leftMs = Math.max(0, -byMs);
-    return byMs > 0 ? { ...one, byMs } : [];
+    return byMs > STARTUP_GRACE.gapMs ? { ...one, byMs } : [];
   });
   return { steps: [...kept.reverse(), { ...step, undoesMs }], downtimeMs: downtimeMs - undoesMs };
 }

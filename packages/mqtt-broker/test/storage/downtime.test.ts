@@ -237,7 +237,8 @@ it.each([
       return client.take().length;
     };
     await boot(START_MS);
-    await test.broker.publish({ topicName: 'state', payload: Buffer.from('on'), qos: 1, retain: true, properties });
+    (await test.connect()).publish({ topicName: 'state', payload: 'on', qos: 1, retain: true, properties });
+    await test.idle();
     await restartAfter(21 * DAY);
     expect(await retained()).toBe(0);
     await run(wait);
