@@ -10,7 +10,7 @@
 // the topics of `trust_origin`, which access rules protect.
 
 import type { Properties } from '@robustmq/mqtt-broker/client';
-import { BRIDGE_ORIGIN, covers, intersectionOf, quoteTopic } from '@robustmq/mqtt-broker/client/internal';
+import { BRIDGE_ORIGIN, base36, covers, intersectionOf, quoteTopic } from '@robustmq/mqtt-broker/client/internal';
 import { BridgeError } from '../errors.js';
 import { TopicRoutes } from './topic-routes.js';
 
@@ -32,15 +32,9 @@ export function formatOrigin(clusterId: string, position: string | undefined, pu
   const time = base36(publishedAtMs);
   if (position === undefined) return `${clusterId}--${time}`;
   const hyphen = position.indexOf('-');
-  const [shard, offset] = [Number(position.slice(0, hyphen)), Number(position.slice(hyphen + 1))];
+  const shard = Number(position.slice(0, hyphen));
+  const offset = Number(position.slice(hyphen + 1));
   return `${clusterId}-${base36(shard)}.${base36(offset)}-${time}`;
-}
-
-/** V8 converts only small integers quickly, so a larger one is split. */
-function base36(value: number): string {
-  const low = Math.floor(value % 36 ** 5) | 0;
-  const high = Math.floor(value / 36 ** 5) | 0;
-  return high === 0 ? low.toString(36) : high.toString(36) + low.toString(36).padStart(5, '0');
 }
 
 /** Returns undefined for a text that is not an origin. */

@@ -19,6 +19,7 @@ import {
   type PublishPacket,
   withoutBridgePath,
 } from '@robustmq/mqtt-broker/client/internal';
+import { withUserProperties } from './user-properties.js';
 
 const CHANGES_MAX = 16;
 /** Each new start multiplies the copies in a mesh. A change that keeps the topic is seldom a reply, so it gets few. */
@@ -70,5 +71,5 @@ export function withPath(
     BRIDGE_CHECK,
     `${path.passed.length + ids.length}.${path.changes}.${bridgeChecksumOf(content)}`,
   ]);
-  return { ...properties, userProperties };
+  return withUserProperties(properties, userProperties);
 }

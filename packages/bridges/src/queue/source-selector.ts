@@ -7,8 +7,9 @@
 // A subscription identifier shows which subscription has delivered a copy. A user property would not do, because a
 // publisher could forge it. A copy without one is from a plain subscription.
 
-import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client/internal';
+import { covers, type PublishPacket, type UserProperty } from '@robustmq/mqtt-broker/client/internal';
 import type { FilterSpan, QueuedFilter } from '../contract/queue-metadata-records.js';
+import { withUserProperties } from '../mqtt/user-properties.js';
 import { belongsToOlder } from './filter-history.js';
 import { identifierOf } from './local-session.js';
 import type { Queue } from './queue-preparation.js';
@@ -59,22 +60,21 @@ export class SourceSelector {
     const { topicName, properties: given } = packet;
     if (given?.subscriptionIdentifiers === undefined)
       return this.#isPlainSource(packet, position) ? { packet } : undefined;
-    const { subscriptionIdentifiers, ...properties } = given;
+    const { subscriptionIdentifiers, userProperties: all = [] } = given;
     const source = this.#subscriptionOf(subscriptionIdentifiers, topicName);
     if (source === undefined) return undefined; // a replay that another one has replaced
     const { filter, shard, isRetired } = source;
     if (shard === undefined) {
       const isBacklog = isRetired && packet.qos > 0;
-      return isBacklog || this.#isPlainSource(packet, position) ? { packet: { ...packet, properties } } : undefined;
+      return isBacklog || this.#isPlainSource(packet, position) ? { packet: cleaned(packet, all) } : undefined;
     }
     if (!isRetired && filter !== this.#oldestReplayOf(topicName)?.filter) return undefined;
-    const { userProperties: all = [] } = properties;
     const index = all.findLastIndex(([name]) => name === STREAM_OFFSET);
     const offset = Number(all[index]?.[1]);
     const history = isRetired ? (this.#queue.history ?? []) : this.#confirmed;
     if (belongsToOlder(history, { filter, shard, topicName, offset })) return undefined;
-    properties.userProperties = all.filter((_, other) => other !== index);
-    return { packet: { ...packet, properties }, filter, offset };
+    const others = all.filter((_, other) => other !== index);
+    return { packet: cleaned(packet, others), filter, offset };
   }
 
   /** All plain subscriptions share one copy. A retired one is preferred, because its backlog has no other source. */
@@ -100,6 +100,11 @@ export class SourceSelector {
     return replay === undefined && (retired.length === 0 || active.some(({ filter }) => covers(filter, topicName)));
   }
 }
+
+const cleaned = (packet: PublishPacket, userProperties: readonly UserProperty[]): PublishPacket => ({
+  ...packet,
+  properties: withUserProperties(packet.properties, userProperties, 'subscriptionIdentifiers'),
+});
 
 /** A replay lacks the messages from before its filter or its stream existed, and the retained messages of a SUBSCRIBE. */
 function isReadBy({ shard, since = 0 }: QueuedFilter, position: string | undefined): boolean {

@@ -138,8 +138,8 @@ class TimestampHooks extends BridgeHooks {
       const leftMs = expiresAtMs - expiryNow(this.#clock, { publishedAtMs: publishedAtMs || nowMs, expiresAtMs });
       added.push([EXPIRES_AT, String(Math.ceil(nowMs + Math.max(0, leftMs)))]);
     }
-    const change: DeliveryChange = answer === true ? {} : answer;
-    const properties = 'properties' in change ? change.properties : message.properties;
-    return { ...change, properties: withServerProperties(properties, added) };
+    if (answer === true) return { properties: withServerProperties(message.properties, added) };
+    const properties = 'properties' in answer ? answer.properties : message.properties;
+    return { ...answer, properties: withServerProperties(properties, added) };
   }
 }

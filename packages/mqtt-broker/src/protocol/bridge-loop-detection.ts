@@ -20,9 +20,16 @@ export type UserProperty = readonly [name: string, value: string];
 export type Content = Pick<PublishPacket, 'topicName' | 'payload'>;
 export type Marked = Content & { readonly properties?: Properties | undefined };
 
+/** V8 converts only small integers quickly, so a larger one is split. */
+export function base36(value: number): string {
+  const low = Math.floor(value % 36 ** 5) | 0;
+  const high = Math.floor(value / 36 ** 5) | 0;
+  return high === 0 ? low.toString(36) : high.toString(36) + low.toString(36).padStart(5, '0');
+}
+
 /** Returns `<topic>.<payload>`, the checksums with which a `bridge-check` ends. */
 export const bridgeChecksumOf = ({ topicName, payload }: Content): string =>
-  `${(hash32(topicName) >>> 0).toString(36)}.${(crc32(payload) >>> 0).toString(36)}`;
+  `${base36(hash32(topicName) >>> 0)}.${base36(crc32(payload) >>> 0)}`;
 
 /**
  * Returns the properties for a message that a rewrite rule or a hook has changed. It is still the same message, so a

@@ -90,11 +90,31 @@ function atLeast(value: number, rule: PropertyRule): number {
   throw protocolError(`${rule.name} is ${value}`, rule.section);
 }
 
+/** Short ASCII names that were read before. Messages repeat a few names, and creating a string calls the runtime. */
+const recentNames: string[] = Array(64).fill('');
+const RECENT_NAME_BYTES_MAX = 32;
+
+function userPropertyName(reader: PacketReader): string {
+  const { buffer, at } = reader;
+  const length = reader.u16('a user property name');
+  const start = reader.at;
+  const slot = (5 * length + (buffer[start + length - 1] ?? 0)) % recentNames.length;
+  const recent = recentNames[slot] ?? '';
+  let same = 0;
+  if (recent.length === length && length <= reader.left)
+    while (same < length && recent.charCodeAt(same) === buffer[start + same]) same++;
+  if (same === length) {
+    reader.at += length;
+    return length === 0 ? '' : recent;
+  }
+  reader.at = at;
+  const name = reader.text('a user property name', 'free text');
+  if (name.length === length && length <= RECENT_NAME_BYTES_MAX) recentNames[slot] = name;
+  return name;
+}
+
 function addUserProperty(reader: PacketReader, draft: Draft): void {
-  const pair = [
-    reader.text('a user property name', 'free text'),
-    reader.text('a user property value', 'free text'),
-  ] as const;
+  const pair = [userPropertyName(reader), reader.text('a user property value', 'free text')] as const;
   if (draft.userProperties === undefined) draft.userProperties = [pair];
   else (draft.userProperties as (readonly [string, string])[]).push(pair); // mutable during decoding
 }

@@ -5,6 +5,7 @@ import { type PropertyRule, type PropertyScope, RULES_BY_SCOPE } from './propert
 
 const FIXED_HEADER_BYTES_MAX = 5;
 export const TEXT_BYTES_MAX = 65_535;
+const SHORT_TEXT_MAX = 64;
 const TEXT_TOO_LONG = `a string or binary value of a packet has at most ${TEXT_BYTES_MAX} bytes`;
 
 /**
@@ -45,12 +46,30 @@ export class PacketWriter {
   }
 
   text(text: string): this {
+    if (text.length <= SHORT_TEXT_MAX && this.#asciiText(text)) return this;
     const bytes = utf8Bytes(text);
     assert(bytes <= TEXT_BYTES_MAX, TEXT_TOO_LONG);
     this.u16(bytes);
     const at = this.#reserve(bytes);
     writeUtf8(this.#buffer, at, { text, bytes });
     return this;
+  }
+
+  /** Checks and writes a short text in one pass. Returns false, and takes it back, if it is not ASCII. */
+  #asciiText(text: string): boolean {
+    const { length } = text;
+    const at = this.#reserve(2 + length);
+    const buffer = this.#buffer;
+    buffer[at] = 0;
+    buffer[at + 1] = length;
+    let bits = 0;
+    for (let i = 0; i < length; i++) {
+      const code = text.charCodeAt(i);
+      bits |= code;
+      buffer[at + 2 + i] = code;
+    }
+    if (bits >= 0x80) this.#at = at;
+    return bits < 0x80;
   }
 
   binary(value: Uint8Array): this {
@@ -157,7 +176,7 @@ export function writeMessageProperties(writer: PacketWriter, message: MessagePro
   if (responseTopic !== undefined) writer.u8(8).text(responseTopic);
   if (correlationData !== undefined) writer.u8(9).binary(correlationData);
   if (userProperties !== undefined) {
-    for (const [name, value] of userProperties) writer.u8(38).text(name).text(value);
+    for (const pair of userProperties) writer.u8(38).text(pair[0]).text(pair[1]);
   }
 }
 

@@ -11,25 +11,48 @@ import { idempotencyKeyOf, withIdempotencyKey } from './idempotency-key.js';
 import type { MessageProperties, Properties, UserProperties } from './packets.js';
 import { JOB_PROPERTIES } from './worker-protocol.js';
 
-/** The count is a hidden member of the list, so a list that is derived from it, such as a dead letter's, has none. */
-type Counted = UserProperties & { readonly appendedCount?: number };
+/** Its subclass adds its private fields to the object that is passed. */
+class Marker {
+  constructor(list: UserProperties) {
+    // biome-ignore lint/correctness/noConstructorReturn: see above
+    return list;
+  }
+}
+
+/**
+ * The count is a private field of the list, so a list that is derived from it, such as a dead letter's, has none.
+ * Object.defineProperty() would hide it too, but calls the runtime for each message.
+ */
+class AppendedCount extends Marker {
+  readonly #count: number;
+
+  constructor(list: UserProperties, count: number) {
+    super(list);
+    this.#count = count;
+  }
+
+  static of(list: UserProperties): number {
+    return #count in list ? list.#count : 0;
+  }
+}
 
 /** Appends the server's properties for one delivery. */
 export function withServerProperties(
   properties: MessageProperties | undefined,
   added: UserProperties,
 ): MessageProperties {
-  const given: Counted = properties?.userProperties ?? [];
-  const value = (given.appendedCount ?? 0) + added.length;
-  return { ...properties, userProperties: Object.defineProperty([...given, ...added], 'appendedCount', { value }) };
+  const given = properties?.userProperties;
+  const userProperties = given === undefined ? added.slice() : given.concat(added);
+  new AppendedCount(userProperties, (given === undefined ? 0 : AppendedCount.of(given)) + added.length);
+  return properties === undefined ? { userProperties } : { ...properties, userProperties };
 }
 
 /** Returns the properties of a message that a hook has changed, with the server's own as they were before. */
 export function keepingServerProperties(before: Marked, after: Marked): Properties | undefined {
   const properties = keepingBridgePath(before, { ...after, properties: restoringBridgeProperties(before, after) });
-  const all: Counted | undefined = before.properties?.userProperties;
+  const all = before.properties?.userProperties;
   if (all === undefined || properties?.userProperties === all) return properties;
-  const count = Math.max(all.appendedCount ?? 0, rejectionPropertyCount(before.topicName, all));
+  const count = Math.max(AppendedCount.of(all), rejectionPropertyCount(before.topicName, all));
   if (count === 0) return properties;
   const given = all.slice(0, -count);
   const own = all.slice(-count);
