@@ -5,6 +5,7 @@ import { runChangeHistory } from './change-history.js';
 import { runFailoverHistory } from './failover-history.js';
 import { runHistory } from './history.js';
 import { runRetainedHistory } from './retained-history.js';
+import { runSiteHistory, SHAPES } from './site-history.js';
 
 it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
   'history %i loses nothing and keeps its order',
@@ -42,6 +43,14 @@ it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
   'history %i of retained values on both sides keeps the last write',
   async (seed) => {
     expect(await runRetainedHistory(seed)).toBe(undefined);
+  },
+  60_000,
+);
+
+it.each(SHAPES.flatMap((shape) => [2, 3, 4, 5].map((seed) => [seed, shape] as const)))(
+  'history %i of sites in a %s gives each reading one row, with its own time',
+  async (seed, shape) => {
+    expect(await runSiteHistory(seed, shape)).toBe(undefined);
   },
   60_000,
 );

@@ -2,6 +2,7 @@
 
 const RELAY = 'packages/bridges/src/mqtt/message-relay.ts';
 
+const ROWS = /^[\w -]+: \d+ (rows|ids at the webhook) for \d+ of /;
 const LOST = /^[\d,]+ never arrived/;
 
 export const BRIDGE_PLANTED_FAULTS = [
@@ -62,6 +63,20 @@ export const BRIDGE_PLANTED_FAULTS = [
         'await local.unsubscribe([topicFilter])',
       ],
     ],
+  },
+  {
+    name: 'origin-of-a-device',
+    what: 'a bridge passes on an origin that a publisher has set',
+    violations: [ROWS],
+    file: 'packages/bridges/src/contract/message-origin.ts',
+    changes: [['text === undefined || this.#trusted.find(topicName) === undefined', 'text === undefined']],
+  },
+  {
+    name: 'origin-without-offset',
+    what: 'equal readings of one millisecond get the same origin',
+    violations: [ROWS],
+    file: 'packages/bridges/src/contract/message-origin.ts',
+    changes: [['Number(position.slice(hyphen + 1))', '0']],
   },
   {
     name: 'retained-deletion-left-out',

@@ -10,6 +10,7 @@ import { nativeIn } from '../../../scripts/native-addons.mjs';
 import { BACKUP_PLANTED_FAULTS } from './backup-planted-faults.mjs';
 import { BRIDGE_PLANTED_FAULTS } from './bridge-planted-faults.mjs';
 import { BROKER_PLANTED_FAULTS } from './broker-planted-faults.mjs';
+import { withReleaseWithoutOrigins } from './bundle-release-without-origins.mjs';
 import { JOIN_PLANTED_FAULTS } from './join-planted-faults.mjs';
 import { JOURNAL_PLANTED_FAULTS } from './journal-planted-faults.mjs';
 import { LEDGER_PLANTED_FAULTS } from './ledger-planted-faults.mjs';
@@ -48,9 +49,7 @@ export async function bundle(simulation, { folder, planted }) {
   const { program, faults } = SIMULATIONS[simulation];
   const outfile = join(folder, `${simulation}${planted ? '-planted' : ''}.mjs`);
   if (existsSync(outfile)) return outfile;
-  await build({
-    entryPoints: [join(here, program)],
-    outfile,
+  const options = {
     bundle: true,
     platform: 'node',
     format: 'esm',
@@ -58,8 +57,9 @@ export async function bundle(simulation, { folder, planted }) {
     conditions: ['@robustmq/source'],
     banner: { js: banner },
     logLevel: 'error',
-    plugins: planted && simulation !== 'cluster' ? [planting(faults)] : [],
-  });
+  };
+  const plugins = [withReleaseWithoutOrigins(folder, options), ...(planted && simulation !== 'cluster' ? [planting(faults)] : [])];
+  await build({ ...options, entryPoints: [join(here, program)], outfile, plugins });
   return outfile;
 }
 
