@@ -29,6 +29,11 @@ export class ExampleProject {
     return new ExampleProject(directory);
   }
 
+  /** A project without the package, for an example that needs only the programs on its PATH. */
+  static in(directory: string): ExampleProject {
+    return new ExampleProject(directory);
+  }
+
   /** Returns the free port that replaces a port of the examples. */
   async portFor(fixed: string): Promise<string> {
     const port = this.#ports.get(fixed) ?? String(await freePort());

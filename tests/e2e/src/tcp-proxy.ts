@@ -9,8 +9,9 @@ import { freePort } from './server-process.js';
  *   - `open`: bytes pass.
  *   - `refused`: connections are closed, and new ones are refused.
  *   - `silent`: no bytes pass, as with an unplugged cable.
+ *   - `one-way`: bytes reach the target, and its responses wait.
  */
-export type WireState = 'open' | 'refused' | 'silent';
+export type WireState = 'open' | 'refused' | 'silent' | 'one-way';
 
 interface Pair {
   readonly near: Socket;
@@ -86,5 +87,6 @@ export class TcpProxy {
 
 function pass({ near, far }: Pair, state: Exclude<WireState, 'refused'>): void {
   for (const socket of [near, far]) socket.unpipe().pause();
-  if (state === 'open') near.pipe(far).pipe(near);
+  if (state !== 'silent') near.pipe(far);
+  if (state === 'open') far.pipe(near);
 }

@@ -21,6 +21,7 @@ const TYPED_ELSEWHERE = {
   'docs/teams.md: robust-server users set-claims': ['customer-claims'],
   'docs/teams.md: robust-server why': ['customer-claims'],
   'docs/emqx.md: robust-server': ['customer-claims'],
+  'docs/plants.md: ': ['plants'],
   'docs/reference/split-roles.md: ': ['split-roles'],
   'docs/reference/replication.md: ': ['replication'],
   'docs/teams.md: robust-server users delete': ['customer-removal'],
