@@ -24,7 +24,7 @@ const STEPS = 30;
 const SETTLE_SECONDS_MAX = 400;
 const COLUMNS = { time: `\${time}`, id: `\${id}`, topic: `\${topic}`, raw: `\${payload}` };
 const FORGED = { userProperties: [['bridge-origin', formatOrigin('site0', '1-1', 1000)]] } as const;
-const TODAY_MS = Date.UTC(2026, 0, 1);
+const TODAY_MS = Date.UTC(2027, 0, 1);
 
 const oneOf = <Item>(prng: Prng, items: readonly Item[]): Item => at(items, prng.between(0, items.length - 1));
 
@@ -91,14 +91,16 @@ class Sites {
   }
 
   /** Some readings equal others in topic and payload, and even in time. */
-  async publish(site: Site): Promise<void> {
+  async publish({ name, broker: { broker } }: Site): Promise<void> {
     const prng = this.#prng;
     for (let left = prng.between(1, 4); left > 0; left--) {
-      const topic = `uns/${site.name}/${prng.between(1, 2)}`;
+      const topic = `uns/${name}/${prng.between(1, 2)}`;
       const raw = prng.chance(0.4) ? 'unchanged' : `reading ${this.#accepted.length}`;
-      const time = new Date(site.clock.wallTime()).toISOString();
-      await site.broker.broker.publish({ topicName: topic, payload: raw, qos: 1, ...(prng.chance(0.3) && { properties: FORGED }) });
-      this.#accepted.push({ topic, raw, time });
+      await broker.publish({ topicName: topic, payload: raw, qos: 1, ...(prng.chance(0.3) && { properties: FORGED }) });
+      // A broker does not use a clock that is unset, so only its stream knows the time.
+      let acceptedAtMs = Number.NaN;
+      for await (const entry of broker.consume(topic, { from: 'earliest', until: 'now' })) acceptedAtMs = entry.publishedAtMs;
+      this.#accepted.push({ topic, raw, time: new Date(acceptedAtMs).toISOString() });
     }
   }
 
@@ -178,6 +180,7 @@ export async function runSiteHistory(seed: number, shape: Shape, earlier?: Relea
       // A restored disk keeps the cluster id. Either way, the offsets are used again.
       await first.format(prng.chance(0.5) ? first.clusterId : 'replaced');
       first.startBridges();
+      await first.broker.advance(prng.between(1, 999)); // no two boots take the same time
     }
     await sites.settle();
     await loseAcknowledgements(sites);

@@ -121,24 +121,19 @@ export class Site {
   }
 
   async kill(): Promise<void> {
-    await this.broker.kill();
-    await this.#stopBridges();
+    const killed = this.broker.kill();
+    this.#stopBridges();
+    await killed;
     this.startBridges();
   }
 
   async close(): Promise<void> {
-    await this.#stopBridges();
+    this.#stopBridges();
     await this.#disk?.broker.close();
   }
 
-  /** A session may wait for its target, which needs the clock. */
-  async #stopBridges(): Promise<void> {
-    let isStopped = false;
-    const stopped = Promise.all(this.bridges.splice(0).map((bridge) => bridge.close())).finally(() => {
-      isStopped = true;
-    });
-    do await this.clock.advanceAndSettle(100);
-    while (!isStopped);
-    await stopped;
+  /** Does not wait, because a killed broker never answers its bridges. */
+  #stopBridges(): void {
+    for (const bridge of this.bridges.splice(0)) void bridge.close();
   }
 }

@@ -247,7 +247,7 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
       const command = (words: string, options = {}) => run([...words.split(' '), '--config', file, '--data-path', dataPath], options);
       await database.ask(
         `DROP TABLE readings; ${TABLE.replace('\n);', ') PARTITION BY RANGE (time);').replace('received timestamptz NOT NULL', 'received timestamptz')}
-         CREATE TABLE recent PARTITION OF readings FOR VALUES FROM ('2020-01-01') TO (MAXVALUE)`,
+         CREATE TABLE recent PARTITION OF readings FOR VALUES FROM ('yesterday') TO (MAXVALUE)`,
       );
       const untrusting = centreSettings().replace(/^trust_origin.*$/m, '');
       await writeFile(file, untrusting.replace(/received = "[^"]*", /, ''));
@@ -278,7 +278,7 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
       plant.setLinks('open');
       await catchUp();
       expect(await command('bridges list')).not.toContain('trust_origin');
-      const rows = (await plant.rows()).map(({ celsius, time }) => [celsius, time.getUTCFullYear() === 1970]);
+      const rows = (await plant.rows()).map(({ celsius, time }) => [celsius, time.getTime() < Date.now() - 86_400_000]);
       expect(rows).toEqual(plant.readings.map((_, celsius) => [celsius, celsius >= count]));
     },
     600_000,
