@@ -76,7 +76,8 @@ async function start(name: string, launcher: string, database: PostgresServer, s
   return { name, table, centre, plant: await Broker.start(robustmq([stream, ...link], installed)) };
 }
 
-const topicOf = (prefix: string, n: number, count: number) => `${prefix}/${n % count === count - 1 ? 'last' : n % 1000}`;
+const topicOf = (prefix: string, n: number, count: number) =>
+  `${prefix}/${n % count === count - 1 ? 'last' : n % 1000}`;
 const payloadOf = (n: number) => Buffer.from(`{"n": ${n}}`.padEnd(PAYLOAD_BYTES));
 
 const publish = ({ plant }: Sites, prefix: string, count: number) =>
@@ -91,14 +92,19 @@ async function measure(
 ) {
   const reader = await openClient(centre.port, [connectPacket('reader', 'clean'), subscribePacket('+/+/last')]);
   await prepare?.();
-  const [atPlant = 0, atCentre = 0] = await cpuMicrosecondsEach([plant.process, centre.process], () => work(() => reader.read()));
+  const [atPlant = 0, atCentre = 0] = await cpuMicrosecondsEach([plant.process, centre.process], () =>
+    work(() => reader.read()),
+  );
   await reader.disconnect();
   return { atPlant: atPlant / count, atCentre: atCentre / count };
 }
 
 async function live(sites: Sites, count: number): Values {
   const used = await measure(sites, count, (arrival) => Promise.all([publish(sites, 'uns/live', count), arrival()]));
-  return [['livePlant', used.atPlant], ['liveCentre', used.atCentre]];
+  return [
+    ['livePlant', used.atPlant],
+    ['liveCentre', used.atCentre],
+  ];
 }
 
 async function backlog(sites: Sites, count: number): Values {
@@ -110,7 +116,10 @@ async function backlog(sites: Sites, count: number): Values {
     sites.centre.process.kill('SIGSTOP');
     return publish(sites, 'uns/backlog', count);
   });
-  return [['backlogPlant', used.atPlant], ['backlogCentre', used.atCentre]];
+  return [
+    ['backlogPlant', used.atPlant],
+    ['backlogCentre', used.atCentre],
+  ];
 }
 
 async function plain(sites: Sites, count: number): Values {
@@ -120,7 +129,9 @@ async function plain(sites: Sites, count: number): Values {
 
 async function qos0(sites: Sites, count: number): Values {
   const publisher = await openClient(sites.plant.port, [connectPacket('publisher', 'clean')]);
-  const burst = Array.from({ length: BURST }, (_, n) => publishPacket(topicOf('plain/qos0', n, BURST), undefined, payloadOf(n)));
+  const burst = Array.from({ length: BURST }, (_, n) =>
+    publishPacket(topicOf('plain/qos0', n, BURST), undefined, payloadOf(n)),
+  );
   const used = await measure(sites, count, async (arrival) => {
     for (let sent = 0; sent < count; sent += BURST) {
       publisher.socket.write(Buffer.concat(burst));
@@ -128,7 +139,10 @@ async function qos0(sites: Sites, count: number): Values {
     }
   });
   await publisher.disconnect();
-  return [['qos0Plant', used.atPlant], ['qos0Centre', used.atCentre]];
+  return [
+    ['qos0Plant', used.atPlant],
+    ['qos0Centre', used.atCentre],
+  ];
 }
 
 async function rows(sites: Sites, count: number, database: PostgresServer): Values {

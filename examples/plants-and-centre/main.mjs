@@ -51,14 +51,21 @@ async function start(name, { config, mqtt, variables }) {
 }
 
 const addUser = (flags, input) =>
-  execFileSync('robust-server', ['users', 'add', ...flags, '--yes', '--data-path', 'data/centre'], { input, stdio: 'pipe' })
+  execFileSync('robust-server', ['users', 'add', ...flags, '--yes', '--data-path', 'data/centre'], {
+    input,
+    stdio: 'pipe',
+  })
     .toString()
     .trim();
 
 mkdirSync('data', { recursive: true });
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, stop);
 
-await start('centre', { config: 'centre.toml', mqtt: CENTRE, variables: { ROBUSTMQ_BRIDGES__HISTORY__URL: DATABASE_URL } });
+await start('centre', {
+  config: 'centre.toml',
+  mqtt: CENTRE,
+  variables: { ROBUSTMQ_BRIDGES__HISTORY__URL: DATABASE_URL },
+});
 try {
   addUser(['control'], 'example\n');
   for (const [name, mqtt] of Object.entries(PLANTS)) {

@@ -66,7 +66,8 @@ class Sites {
         site.configured.push({ settings: { url: ['mqtt://next'], ...trust }, deps: { dial: link.dial } });
       }
       if (n === count - 1)
-        for (const deps of this.#sinks()) site.configured.push({ settings: { url: ['http://target'], ...trust }, deps });
+        for (const deps of this.#sinks())
+          site.configured.push({ settings: { url: ['http://target'], ...trust }, deps });
     }
   }
 
@@ -99,7 +100,8 @@ class Sites {
       await broker.publish({ topicName: topic, payload: raw, qos: 1, ...(prng.chance(0.3) && { properties: FORGED }) });
       // A broker does not use a clock that is unset, so only its stream knows the time.
       let acceptedAtMs = Number.NaN;
-      for await (const entry of broker.consume(topic, { from: 'earliest', until: 'now' })) acceptedAtMs = entry.publishedAtMs;
+      for await (const entry of broker.consume(topic, { from: 'earliest', until: 'now' }))
+        acceptedAtMs = entry.publishedAtMs;
       this.#accepted.push({ topic, raw, time: new Date(acceptedAtMs).toISOString() });
     }
   }
@@ -124,7 +126,8 @@ class Sites {
   }
 
   get violation(): string | undefined {
-    if (this.all.some(({ bridges }) => bridges.some(({ stats }) => stats.refused > 0))) return 'a reading is a dead letter';
+    if (this.all.some(({ bridges }) => bridges.some(({ stats }) => stats.refused > 0)))
+      return 'a reading is a dead letter';
     if (this.callCount <= this.#calls.size) return 'no reading was repeated';
     const rows = this.#database.rows.map(({ topic = '', raw = '', time = '' }) => ({ topic, raw, time }));
     return this.#differenceTo(rows, 'rows') ?? this.#differenceTo([...this.#calls.values()], 'ids at the webhook');
@@ -133,7 +136,10 @@ class Sites {
   #differenceTo(arrived: readonly Reading[], what: string): string | undefined {
     const untrusted = this.all.filter(({ release }) => release !== THIS_RELEASE).map(({ name }) => `uns/${name}/`);
     const counts = new Map<string, { accepted: number; arrived: number; readonly isTrusted: boolean }>();
-    for (const [side, readings] of [['accepted', this.#accepted], ['arrived', arrived]] as const)
+    for (const [side, readings] of [
+      ['accepted', this.#accepted],
+      ['arrived', arrived],
+    ] as const)
       for (const { topic, raw, time } of readings) {
         const isTrusted = !untrusted.some((prefix) => topic.startsWith(prefix));
         const key = `"${raw}" on ${topic}${isTrusted ? ` at ${time}` : ''}`;

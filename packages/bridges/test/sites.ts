@@ -17,7 +17,15 @@ export interface Release {
 
 export const THIS_RELEASE: Release = { TestBroker, ManualClock, startBridges };
 
-const DEFAULTS = { out: ['uns/#'], in: [], path: true, published_at: false, preset: 'none', keep_alive_seconds: 60, notify: false } as const;
+const DEFAULTS = {
+  out: ['uns/#'],
+  in: [],
+  path: true,
+  published_at: false,
+  preset: 'none',
+  keep_alive_seconds: 60,
+  notify: false,
+} as const;
 
 /** `deaf`: messages arrive, but nothing returns. `stalled`: bytes wait in both directions. */
 export type LinkState = 'up' | 'deaf' | 'stalled' | 'down';
@@ -106,7 +114,11 @@ export class Site {
   /** Starts the broker on an empty disk, whose offsets begin at 0. */
   async format(clusterId: string): Promise<void> {
     await this.close();
-    const options = { clock: this.clock, auth: { anonymous: 'everywhere' }, engine: { streams: ['uns uns/#'] } } as const;
+    const options = {
+      clock: this.clock,
+      auth: { anonymous: 'everywhere' },
+      engine: { streams: ['uns uns/#'] },
+    } as const;
     const broker = await this.release.TestBroker.start(options);
     await broker.meta.put('mqtt/bridges-id', Buffer.from(clusterId));
     this.#disk = { broker, records: new MemoryRecords(broker), clusterId };
@@ -116,7 +128,10 @@ export class Site {
     const { broker, records, clusterId } = this.#running;
     const shared = { clock: this.clock, prng: this.#prng, logger: nullLogger, clusterId, isOwner: () => true, records };
     this.bridges = this.configured.flatMap(({ settings, deps }, index) =>
-      this.release.startBridges({ [`b${index}`]: { ...DEFAULTS, ...settings } }, { ...shared, broker: broker.running, ...deps }),
+      this.release.startBridges(
+        { [`b${index}`]: { ...DEFAULTS, ...settings } },
+        { ...shared, broker: broker.running, ...deps },
+      ),
     );
   }
 

@@ -65,7 +65,11 @@ class Plant {
   readonly #options: ServerOptions & { readonly dataPath: string };
   #running: { readonly server: ServerProcess; readonly machine: MqttClient } | undefined;
 
-  private constructor(name: string, links: readonly TcpProxy[], options: ServerOptions & { readonly dataPath: string }) {
+  private constructor(
+    name: string,
+    links: readonly TcpProxy[],
+    options: ServerOptions & { readonly dataPath: string },
+  ) {
     this.name = name;
     this.#links = links;
     this.#options = options;
@@ -90,7 +94,10 @@ class Plant {
     const machine = await connect(`mqtt://${(await server.ready()).mqtt}`, { protocolVersion: 5, reconnectPeriod: 0 });
     machine.on('error', () => {}); // the server is killed
     machine.on('message', (_, payload, { properties }) =>
-      machine.publish(properties?.responseTopic ?? '', `${payload} done`, { qos: 1, ...(properties && { properties }) }),
+      machine.publish(properties?.responseTopic ?? '', `${payload} done`, {
+        qos: 1,
+        ...(properties && { properties }),
+      }),
     );
     await machine.subscribeAsync(`commands/${this.name}/press`, { qos: 1 });
     this.#running = { server, machine };
@@ -171,7 +178,8 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
     for (const user of ['plant1', 'plant2', 'control']) passwords.push(await type(`users add ${user}`));
     await type('config apply');
     expect(await type('bridges check history')).toBe('connected to the database, and "readings" has all columns');
-    const runsBridge = (node: number) => cluster.serverOf(node).lines.some(({ msg }) => msg === 'a bridge is connected');
+    const runsBridge = (node: number) =>
+      cluster.serverOf(node).lines.some(({ msg }) => msg === 'a bridge is connected');
     await until(() => NODES.some(runsBridge));
     // The node that is killed writes to the database, and serves the first plant.
     const victim = NODES.find(runsBridge) ?? 0;
@@ -198,7 +206,9 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
     const outage = { readings: one.readings.length - 1, endMs: Date.now() };
     for (const plant of [one, two]) plant.setLinks('open');
     await catchUp();
-    expect(new Set(await replies.until((all) => new Set(all).size >= 2))).toEqual(new Set(['stop plant1 done', 'stop plant2 done']));
+    expect(new Set(await replies.until((all) => new Set(all).size >= 2))).toEqual(
+      new Set(['stop plant1 done', 'stop plant2 done']),
+    );
     expect(at(await one.rows(), outage.readings).received.getTime()).toBeGreaterThanOrEqual(outage.endMs);
 
     await two.loseAcknowledgements();
@@ -244,7 +254,8 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
       const file = join(directory, 'centre.toml');
       const dataPath = join(directory, 'centre');
       const centre = { dataPath, args: ['--config', file], set: { 'mqtt.listeners.tcp.bind': `127.0.0.1:${port}` } };
-      const command = (words: string, options = {}) => run([...words.split(' '), '--config', file, '--data-path', dataPath], options);
+      const command = (words: string, options = {}) =>
+        run([...words.split(' '), '--config', file, '--data-path', dataPath], options);
       await database.ask(
         `DROP TABLE readings; ${TABLE.replace('\n);', ') PARTITION BY RANGE (time);').replace('received timestamptz NOT NULL', 'received timestamptz')}
          CREATE TABLE recent PARTITION OF readings FOR VALUES FROM ('yesterday') TO (MAXVALUE)`,
@@ -256,7 +267,9 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
       const password = (await command('users add plant1 --generate --claim plant=plant1', old)).trim();
       const clock = join(directory, 'clock.cjs');
       await writeFile(clock, `const { now } = Date; Date.now = () => now() - ${Date.now()};`);
-      const plant = await Plant.setUp('plant1', password, [`127.0.0.1:${port}`], { NODE_OPTIONS: `--require ${clock}` });
+      const plant = await Plant.setUp('plant1', password, [`127.0.0.1:${port}`], {
+        NODE_OPTIONS: `--require ${clock}`,
+      });
       const catchUp = () => plant.publish().then(() => plant.arrival());
       await catchUp();
       await before.end('SIGKILL');

@@ -21,7 +21,9 @@ export const withReleaseWithoutOrigins = (folder, options) => ({
   setup(builder) {
     builder.onResolve({ filter: /\/release-without-origins\.js$/ }, async () => {
       const outfile = join(folder, `${COMMIT}.mjs`);
-      return existsSync(outfile) || (await bundleTo(outfile, folder, options)) ? { path: outfile, external: true } : undefined;
+      return existsSync(outfile) || (await bundleTo(outfile, folder, options))
+        ? { path: outfile, external: true }
+        : undefined;
     });
   },
 });
@@ -38,7 +40,8 @@ async function bundleTo(outfile, folder, options) {
     execFileSync('tar', ['-xf', archive, '-C', sources]);
     const names = readdirSync(join(sources, 'packages'));
     mkdirSync(join(sources, 'node_modules/@robustmq'), { recursive: true });
-    for (const name of names) symlinkSync(join(sources, 'packages', name), join(sources, 'node_modules/@robustmq', name));
+    for (const name of names)
+      symlinkSync(join(sources, 'packages', name), join(sources, 'node_modules/@robustmq', name));
     const nodePaths = names.map((name) => join(root, 'packages', name, 'node_modules'));
     await build({ ...options, stdin: { contents: ENTRY, resolveDir: sources }, outfile, nodePaths, tsconfigRaw: {} });
     return true;

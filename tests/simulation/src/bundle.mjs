@@ -58,7 +58,10 @@ export async function bundle(simulation, { folder, planted }) {
     banner: { js: banner },
     logLevel: 'error',
   };
-  const plugins = [withReleaseWithoutOrigins(folder, options), ...(planted && simulation !== 'cluster' ? [planting(faults)] : [])];
+  const plugins = [
+    withReleaseWithoutOrigins(folder, options),
+    ...(planted && simulation !== 'cluster' ? [planting(faults)] : []),
+  ];
   await build({ ...options, entryPoints: [join(here, program)], outfile, plugins });
   return outfile;
 }
