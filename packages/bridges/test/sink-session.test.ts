@@ -279,8 +279,8 @@ describe('messages for a sink', () => {
     await publish('1', '2');
     expect(seen).toEqual([
       ['+/a', 0, userProperties],
-      ['alarms/+', 1, []],
-      ['alarms/+', 2, []],
+      ['alarms/+', 1, undefined],
+      ['alarms/+', 2, undefined],
     ]);
   });
 
