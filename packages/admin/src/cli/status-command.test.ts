@@ -231,3 +231,14 @@ it('offers to delete a backlog only when space is short', () => {
   const disk = { ok: true, degraded: true, detail: 'nearly full' } as const;
   expect(textOf({ backlogs, health: { status: 'ready', checks: { disk } } })).toContain('delete phone');
 });
+
+it('says what is kept after a long gap between runs', () => {
+  const retentionGrace = { gapMs: 365 * 86_400_000, leftMs: 5 * 3_600_000 };
+  expect(
+    formatStatus({ ...READY, retentionGrace }, NOW_MS)
+      .join(' ')
+      .replaceAll(/ +/g, ' '),
+  ).toMatch(
+    /^ready .* Retention this node was down for 365 days, or its clock is ahead\. Streams, .* are kept: .* in 5 h 0 min\./,
+  );
+});

@@ -189,6 +189,29 @@ describe('after a boot that is a year ahead', () => {
     expect(await retained('state')).toEqual([]);
   });
 
+  it.each([
+    [30, 1],
+    [29, 0],
+  ])('a stream is kept, unless its retention is lowered (%i days)', async (days, kept) => {
+    const { clock, storage, meta } = broker;
+    const restart = async (retentionMs: number) => {
+      await broker.close();
+      broker = await TestBroker.start({
+        clock,
+        storage,
+        meta,
+        engine: { streams: [{ name: 's', filter: 's', retentionMs }] },
+      });
+    };
+    await restart(30 * DAY);
+    await publish('s', 'old');
+    await boot(365 * DAY);
+    await restart(days * DAY);
+    await publish('s', 'new');
+    await broker.advance('15m');
+    expect((await retained('$replay/earliest/s')).length).toBe(1 + kept);
+  });
+
   it('a nearly full disk ends the grace, with a record', async () => {
     await publish('state', 'on', { retain: true });
     await boot(365 * DAY);

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { ManualClock } from '@robustmq/stdx/clock';
+import { ageOf, ManualClock } from '@robustmq/stdx/clock';
 import { describeLinks } from './broken-links.js';
 import type { NodeState } from './node-state.js';
 import { PeerMonitor } from './peer-monitor.js';
@@ -9,12 +9,13 @@ const NODES = [1, 2, 3];
 /** In `cuts`, `12` means that node 1 cannot reach node 2. */
 async function started() {
   const clock = new ManualClock();
-  const network = { cuts: [] as string[], registered: NODES };
+  const network = { cuts: [] as string[], registered: NODES, aheadMs: 0 };
   const stateOf = (node: number): NodeState => ({
     phase: 'running',
     acceptsClients: true,
     memoryPressure: 'normal',
     disks: [],
+    wallTimeMs: clock.wallTime() + (node === 3 ? network.aheadMs : 0),
     unreachablePeers: at(node).unreachable.map((nodeId) => ({ nodeId, port: 'grpc' })),
   });
   const monitors = NODES.map(
@@ -45,7 +46,7 @@ async function started() {
     return monitors.map(({ lastingLinks }) => describeLinks(lastingLinks));
   };
   await after(1);
-  return { network, at, after };
+  return { network, at, after, clock };
 }
 
 it.each([
@@ -70,4 +71,12 @@ it('finds a dead node on request, and never takes it for a broken link', async (
     if (second === 15) network.registered = [1, 2];
     await after(1);
   }
+});
+
+it("measures the timestamps of a peer on that peer's clock", async () => {
+  const { network, after, clock } = await started();
+  network.aheadMs = 3_600_000;
+  const stampMs = clock.wallTime() + network.aheadMs;
+  await after(10);
+  expect(ageOf(clock, stampMs)).toBe(10_000);
 });

@@ -78,7 +78,7 @@ async function openByPlan(options: ResolvedEngineOptions, agreement: ShardLayout
   const warn = (text: string) => logger.warn(text);
   if (options.streams.length + options.storageRules.length === 0 && options.publisherShards === 1) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
-    const shards = await openMessageShards(options, { storage, otherStorages, agreement, warn });
+    const shards = await openMessageShards(options, { storage, otherStorages, agreement, warn, clock });
     if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
   }
   const { stored, revision, replace } = await readPlan(options.tenant, { meta, cluster });
@@ -91,7 +91,7 @@ async function openByPlan(options: ResolvedEngineOptions, agreement: ShardLayout
   const isRaised = options.publisherShards > (stored.publisherShards ?? 1);
   if (!isFollowed && (isOutdated || isRaised)) await fenceUnlisted(cluster.meta, storage);
   const set = isFollowed ? writtenBy(stored) : undefined;
-  const shards = await openMessageShards(options, { storage, otherStorages, agreement, set, warn });
+  const shards = await openMessageShards(options, { storage, otherStorages, agreement, set, warn, clock });
   const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
   const plan = isFollowed ? stored : firstPlan(last, options, shards, Math.floor(clock.wallTime()));
   const modRevision = plan.step === (cluster.admitsPeers ? stored : last).step ? revision : await replace(plan);

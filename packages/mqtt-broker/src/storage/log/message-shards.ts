@@ -6,6 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { Warn } from '../../protocol/config-entry-parser.js';
@@ -230,6 +231,7 @@ export interface MessageShardDeps {
   /** The streams and storages to open. Default: those of the options. */
   readonly set?: StreamSet | undefined;
   readonly warn?: Warn;
+  readonly clock?: Clock;
 }
 
 /**
@@ -238,7 +240,7 @@ export interface MessageShardDeps {
  */
 export async function openMessageShards(
   options: MessageShardOptions,
-  { storage, otherStorages, agreement, set, warn }: MessageShardDeps,
+  { storage, otherStorages, agreement, set, warn, clock }: MessageShardDeps,
 ): Promise<MessageShards> {
   const { tenant } = options;
   const prefix = `mqtt/${tenant}/messages/`;
@@ -257,7 +259,16 @@ export async function openMessageShards(
   const publisherConfig = (count: number) => publisherShardConfig(options, count);
   const [spread, slots] = await Promise.all([
     openSpread(storage, { config, prefix, count: messageShards }),
-    openSlots(holders, { storage, tenant, otherStorages, agreement, behind: messageShards, publisherConfig, warn }),
+    openSlots(holders, {
+      storage,
+      tenant,
+      otherStorages,
+      agreement,
+      behind: messageShards,
+      publisherConfig,
+      warn,
+      clock,
+    }),
   ]);
   const shards = new MessageShards(spread, options);
   shards.add(slots);

@@ -16,6 +16,7 @@
 //   - Startup fails if a storage that holds a shard is unavailable, because the shard may contain queued messages.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { Warn } from '../../protocol/config-entry-parser.js';
@@ -65,6 +66,8 @@ interface SlotDeps {
   /** Number of message shards before the first slot. */
   readonly behind: number;
   readonly warn?: Warn | undefined;
+  /** Given at startup. A running broker applies a shorter retention itself (lower-retention.ts). */
+  readonly clock?: Clock | undefined;
 }
 
 /** Bounded because every persistent session has a cursor in every slot, even in that of a removed stream. */
@@ -179,8 +182,9 @@ export function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): Sl
 /** Opens the shard of a slot. Without `config`, the holder is no longer configured and the shard keeps its settings. */
 async function openSlot(
   { label, id, config }: { readonly label: string; readonly id: string; readonly config: ShardConfig | undefined },
-  { storage, tenant, otherStorages, publisherConfig, warn }: SlotDeps,
+  deps: SlotDeps,
 ) {
+  const { storage, tenant, otherStorages, publisherConfig, warn } = deps;
   const publishers = parsePublisherLabel(label);
   if (publishers !== undefined) {
     await storage.createShard(id, { cleanup: 'keep' });
@@ -195,7 +199,7 @@ async function openSlot(
       warn?.(`the stream ${name} stays on disk, where it may have queued messages: rename it to use store = "memory"`);
       const { durability: _memory, ...onDisk } = config;
       await storage.createShard(id, onDisk);
-    } else if (config !== undefined) await storage.createShard(id, config);
+    } else if (config !== undefined) await configure(id, config, deps);
     else if (!(await exists()))
       // The slot is vacant, or another starting broker has reserved it, but has not created the shard yet.
       await storage.createShard(id, { cleanup: 'delete' });
@@ -209,7 +213,7 @@ async function openSlot(
   await storage.createShard(id, { cleanup: 'keep' });
   const there = `${prefixIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;
   const isThere = (await storage.listShards(there)).includes(there as ShardId); // only compared
-  if (config !== undefined || !isThere) await storage.createShard(there, config ?? { cleanup: 'delete' });
+  if (config !== undefined || !isThere) await configure(there, config ?? { cleanup: 'delete' }, deps);
   return await storage.describeShard(there as ShardId); // as above
 }
 
@@ -229,4 +233,15 @@ export function allStorages(
     storage: other,
   }));
   return routes.length === 0 ? storage : new RoutedShardStorage({ fallback: storage, routes });
+}
+
+/** An operator has chosen a shorter retention, so it counts a gap between runs that storage still disregards. */
+async function configure(name: string, config: ShardConfig, { storage, clock }: SlotDeps): Promise<void> {
+  const { retentionMs } = config;
+  const hasGrace = clock?.steps?.grace !== undefined && retentionMs !== undefined;
+  const known = hasGrace ? (await storage.listShards(name)).find((shard) => shard === name) : undefined;
+  const before = known && (await storage.describeShard(known)).config;
+  const id = await storage.createShard(name, config);
+  if (hasGrace && before && retentionMs < (before.retentionMs ?? Number.POSITIVE_INFINITY))
+    await storage.trim(id, await storage.offsetAtTime(id, Math.max(0, clock.wallTime() - retentionMs)));
 }
