@@ -200,7 +200,7 @@ describe('after a boot that is a year ahead', () => {
         clock,
         storage,
         meta,
-        engine: { streams: [{ name: 's', filter: 's', retentionMs }] },
+        engine: { streams: [{ name: 's', topicFilter: 's', retentionMs }] },
       });
     };
     await restart(30 * DAY);
