@@ -54,7 +54,8 @@ export function steppedSince(history: readonly ClockStep[], stampMs: number, now
     const step = steps[i];
     if (step?.kind === 'foreign') continue;
     if (step === undefined || stampMs >= step.atMs - (step.byMs < 0 ? (step.withinMs ?? 0) : 0)) {
-      const isShown = stampMs <= period.endMs + CLOCK_SKEW_MS_MAX;
+      // What a run has dated precedes the next start, so there is no allowance for skew at its end.
+      const isShown = stampMs <= period.endMs + (endsRun(steps[period.end]) ? 0 : CLOCK_SKEW_MS_MAX);
       // A run that crashes has not stored its last readings.
       if (isShown || (isNear(period.endMs) && endsRun(steps[period.end]))) {
         // So a later period may have shown the timestamp too. Only the period that it directly follows is a better

@@ -187,8 +187,11 @@ export class ClockSteps {
     const wallMs = Math.floor(this.#wallTime());
     const history = run && run.lastMs === this.#restoredRun?.lastMs ? this.#history : this.#continued(own, run, wallMs);
     const merged = [...history];
+    // This clock may be wrong too, so it only has to be nearer to the end of a step than to its origin.
+    const knownMs = wallMs < CLOCK_SET_FROM_MS ? Math.max(wallMs, run?.lastMs ?? 0) : wallMs;
+    const hasPassed = ({ atMs, byMs }: ClockStep) => atMs - byMs / 2 <= knownMs;
     for (const step of ofPeers.toSorted((a, b) => b.byMs - a.byMs)) {
-      if (step.byMs < 0 || step.atMs > wallMs || isGap(step) || merged.some((known) => overlap(known, step))) continue;
+      if (step.byMs < 0 || !hasPassed(step) || isGap(step) || merged.some((known) => overlap(known, step))) continue;
       merged.splice(merged.findLastIndex(({ atMs }) => atMs < step.atMs) + 1, 0, { ...step, kind: 'foreign' });
     }
     this.#set(history, merged);
@@ -248,7 +251,11 @@ export function isSameStep(a: ClockStep, b: ClockStep): boolean {
   return a.atMs === b.atMs && (a.byMs === b.byMs || (isGap(a) && isGap(b)));
 }
 
-/** Returns whether two forward steps skipped some of the same time. */
+/** Returns whether two forward steps skipped much of the same time. A far larger step has corrected another error. */
 function overlap(a: ClockStep, b: ClockStep): boolean {
-  return a.byMs > 0 && !isGap(a) && originOf(a) < b.atMs && originOf(b) < a.atMs;
+  return (
+    a.byMs > 0 &&
+    !isGap(a) &&
+    2 * (Math.min(a.atMs, b.atMs) - Math.max(originOf(a), originOf(b))) > Math.max(a.byMs, b.byMs)
+  );
 }

@@ -65,7 +65,10 @@ export function retentionAgeOf(clock: Clock, stampMs: number): number {
 
 function ageAt(nowMs: number, stampMs: number, steps: ClockSteps | undefined, which: 'all' | 'withGaps'): number {
   if (steps === undefined) return nowMs - stampMs;
-  return steps.peers.ageOf(stampMs, nowMs - stampMs - steppedSince(steps[which], stampMs, nowMs));
+  const movedMs = stampMs + steppedSince(steps[which], stampMs, nowMs);
+  const ageMs = steps.peers.ageOf(stampMs, nowMs - movedMs);
+  // The peers may have made the same steps, before this clock started ahead of theirs.
+  return movedMs > stampMs ? steps.peers.ageOf(movedMs, ageMs) : ageMs;
 }
 
 /**

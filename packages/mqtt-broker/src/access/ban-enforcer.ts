@@ -65,7 +65,13 @@ export class BanEnforcer {
     };
     const { meta, tenant, clock, logger, onProgress } = deps;
     bans.#watched = await PrefixWatcher.open(bansPrefix(tenant), { meta, clock, logger, onChange, onProgress });
-    bans.#stopShifting = deps.clock.steps?.onStep(({ byMs }) => bans.#list.shift(byMs));
+    const stopShifting = clock.steps?.onStep(({ byMs }) => bans.#list.shift(byMs));
+    // A node that boots ahead learns only from its peers that a stored ban has not ended.
+    const stopDating = clock.steps?.onChange(() => bans.#list.shift(0));
+    bans.#stopShifting = () => {
+      stopShifting?.();
+      stopDating?.();
+    };
     registerBanMetrics(deps.metrics, bans.#list, () => bans.#flapped);
     return bans;
   }

@@ -2,6 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock, rebased } from '@robustmq/stdx/clock';
+import { CLOCK_SET_FROM_MS } from '@robustmq/stdx/clock-steps';
 import type { Logger } from '@robustmq/stdx/logger';
 import { TrustedAddressSet } from '../network/transport/trusted-address-set.js';
 import type { Changes, ChangesFrom } from '../storage/metadata/prefix-watcher.js';
@@ -69,12 +70,13 @@ export class BanList {
 
   /**
    * If the ban comes from a watch event, it was just written, so its full duration starts now. If it comes from a read,
-   * it may be old, so its stored start is used, unless that is in the future.
+   * it may be old, so its stored start is used, unless that is in the future or from an unset clock.
    */
   #termOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): Term | undefined {
     if (untilMs === undefined || forMs === undefined) return undefined;
-    const startsNow = from === 'watch' || ageOf(this.#clock, untilMs - forMs) < 0;
-    return { sinceMs: startsNow ? this.#clock.wallTime() : untilMs - forMs, forMs };
+    const sinceMs = untilMs - forMs;
+    const startsNow = from === 'watch' || sinceMs < CLOCK_SET_FROM_MS || ageOf(this.#clock, sinceMs) < 0;
+    return { sinceMs: startsNow ? this.#clock.wallTime() : sinceMs, forMs };
   }
 
   /** Returns the ban with the end of its term on this node's clock. */

@@ -225,7 +225,25 @@ describe('after a boot that is a year ahead', () => {
   });
 });
 
+it('a boot in 1970 continues from a correction that came just before it', async () => {
+  setClock(8 * HOUR);
+  await leaveSession('device');
+  setClock(0);
+  await boot(-START - broker.clock.now());
+  setClock(0);
+  expect(
+    Math.abs(Number(broker.clock.steps.own.findLast(({ kind }) => kind === 'substitute')?.atMs) - START),
+  ).toBeLessThan(MINUTE);
+});
+
 describe('on a node that is two hours ahead of a peer', () => {
+  it('a ban holds', async () => {
+    await ban(HOUR);
+    await boot(2 * HOUR);
+    broker.clock.steps.peers.observe('peer', START + broker.clock.now());
+    expect(await isBanned()).toBe(true);
+  });
+
   it('the data of that peer is delivered, and expires on time', async () => {
     for (const id of ['kept', 'ended']) await leaveSession(id);
     await publish('state', 'on', { retain: true, properties: { messageExpiryInterval: 3600 } });

@@ -7,7 +7,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Clock, rebased } from '@robustmq/stdx/clock';
-import { CLOCK_SET_FROM_MS, CLOCK_SKEW_MS_MAX, originOf } from '@robustmq/stdx/clock-steps';
+import { CLOCK_SET_FROM_MS, originOf } from '@robustmq/stdx/clock-steps';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardStorage } from '@robustmq/storage-adapter';
 import { SessionStore } from '../../sessions/state/session-store.js';
@@ -39,7 +39,7 @@ function lastKnownTime(clock: Clock, timestamps: readonly number[]): number {
     (step) => step.atMs < CLOCK_SET_FROM_MS && originOf(step) >= CLOCK_SET_FROM_MS,
   );
   if (lost === undefined) return Math.max(...timestamps);
-  const later = timestamps.filter((ms) => rebased(clock, ms) >= lost.atMs - CLOCK_SKEW_MS_MAX);
+  const later = timestamps.filter((ms) => rebased(clock, ms) >= lost.atMs);
   return Math.max(originOf(lost) + Math.max(0, clock.wallTime() - lost.atMs), ...later);
 }
 

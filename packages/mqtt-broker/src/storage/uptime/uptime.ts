@@ -27,13 +27,16 @@ export class Uptime {
   readonly #history: UptimeHistory;
   /** The uptime at which the monotonic clock reads 0. */
   readonly #originMs: number;
+  readonly #startedBehind: boolean;
   #timer: Timer | undefined;
+  #stopFollowingClock: (() => void) | undefined;
 
   private constructor(deps: UptimeDeps, history: UptimeHistory) {
     this.#deps = deps;
     this.#history = history;
     this.#originMs = history.uptimeMs - Math.floor(deps.clock.now());
     const downSinceMs = lastWallTime(history);
+    this.#startedBehind = deps.clock.wallTime() < downSinceMs - STARTUP_GRACE.gapMs;
     if (deps.clock.wallTime() - downSinceMs > STARTUP_GRACE.gapMs) {
       history.gap = [history.uptimeMs, downSinceMs];
       deps.logger.info(
@@ -81,9 +84,16 @@ export class Uptime {
     return this.graceLeftMs > 0 && dueMs > (this.#history.gap?.[1] ?? dueMs);
   }
 
-  start(intervalMs: number = RUN_SAVE_INTERVAL_MS.min): void {
+  /** A clock that was set back is stored at once. Otherwise, its old reading would hide a gap after a crash. */
+  start(): void {
+    if (this.#startedBehind) void this.#save();
+    this.#stopFollowingClock = this.#deps.clock.steps?.onStep(({ byMs }) => byMs < 0 && void this.#save());
+    this.#saveAfter(RUN_SAVE_INTERVAL_MS.min);
+  }
+
+  #saveAfter(intervalMs: number): void {
     const fire = () => {
-      this.start(Math.min(2 * intervalMs, RUN_SAVE_INTERVAL_MS.max));
+      this.#saveAfter(Math.min(2 * intervalMs, RUN_SAVE_INTERVAL_MS.max));
       void this.#save();
     };
     this.#timer = this.#deps.clock.setTimer(intervalMs, fire, 'deferrable');
@@ -93,6 +103,7 @@ export class Uptime {
   async close(): Promise<void> {
     if (this.#timer === undefined) return;
     this.#timer.cancel();
+    this.#stopFollowingClock?.();
     await this.#save();
   }
 
