@@ -53,6 +53,17 @@ describe('brokers with random features and an operator', () => {
     expect(CLOCK_FAULTS.filter((name) => !reports.some(({ calls }) => calls[name]))).toEqual([]);
   });
 
+  it.each([
+    ['a peer’s correction that an own, larger step spans, and a boot in 1970', 900_025],
+    ['a ban from a node whose clock is unset', 900_024],
+    ['a delayed message that replaces a value from the last seconds before a boot behind', 900_027],
+    ['a crash and a boot ahead just after a correction', 900_076],
+    ['a node that boots ahead after all were behind', 900_087],
+    ['a node that falls behind after a peer’s correction', 900_103],
+  ])('end nothing early with %s', async (_, from) => {
+    expect(violationsOf(await simulate({ from, seconds: 1 }))).toEqual([]);
+  });
+
   it('account for them under quotas that delay and refuse messages', async () => {
     const reports = await simulate({ from: 8_000_000, seeds: 5, seconds: 10 });
     expect(violationsOf(reports)).toEqual([]);

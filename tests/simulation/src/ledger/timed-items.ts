@@ -33,7 +33,7 @@ type Kind = 'session' | 'expiring value' | 'ban' | 'delay';
 /** One item of each kind. */
 interface Batch {
   readonly name: string;
-  readonly createdMs: number;
+  createdMs: number;
   readonly excused: Set<Kind>;
   readonly sessions: string[];
 }
@@ -89,6 +89,11 @@ export class TimedItems {
     for (const { excused } of this.#batches) for (const kind of kinds) excused.add(kind);
   }
 
+  /** The existing items may count this as downtime. */
+  age(ms: number): void {
+    for (const batch of this.#batches) batch.createdMs -= ms;
+  }
+
   async retain(name: string, value: string, on?: number): Promise<void> {
     await this.#publish(retained(name, value), on);
     this.#lastWords.set(name, value);
@@ -97,6 +102,10 @@ export class TimedItems {
   async retainWithDelay(name: string, value: string, on?: number): Promise<void> {
     await this.#publish(delayed(retained(name, value), 2), on);
     this.#lastWords.set(name, value);
+  }
+
+  forgetLastWord(name: string): void {
+    this.#lastWords.delete(name);
   }
 
   /** Connects a device that retains `online`, and whose will is `offline`. The caller must end the connection. */
@@ -173,7 +182,8 @@ export class TimedItems {
   /** Returns undefined if the item may be in either state. */
   #isOver({ createdMs, excused }: Batch, kind: Kind): boolean | undefined {
     const nowMs = this.#deps.deployment.trueTimeMs;
-    if (nowMs >= this.rightSinceMs + INTERVAL_MS + MARGIN_MS) return true;
+    // A clock that is set back repeats its readings, so a message may expire late by the error.
+    if (nowMs >= this.rightSinceMs + INTERVAL_MS + MARGIN_MS) return kind === 'expiring value' ? undefined : true;
     return nowMs < createdMs + INTERVAL_MS - MARGIN_MS && !excused.has(kind) ? false : undefined;
   }
 

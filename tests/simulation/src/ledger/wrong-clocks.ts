@@ -76,7 +76,7 @@ export class WrongClocks {
   }
 
   async #play({ name, errorMs, begins, machine }: Mishap, number: number): Promise<void> {
-    const { deployment, workload, prng, pause, say, count } = this.#deps;
+    const { deployment, workload, ledger, world, prng, pause, say, count } = this.#deps;
     const items = this.#items;
     const on = machine?.host.id;
     const peer = machine && prng.pick(deployment.brokers.filter((one) => one !== machine)).host.id;
@@ -100,6 +100,9 @@ export class WrongClocks {
     await this.#calm();
     client.leave();
     await items.retainWithDelay(lamp, 'off', prng.pick([on, peer]));
+    // A broker that starts in a partition has not measured its peer's clock, and may take the message for a late one.
+    const delayedMs = world.nowMs;
+    if (machine) void pause(2 * STORED_MS).then(() => ledger.hasKillSince(delayedMs) && items.forgetLastWord(lamp));
 
     workload.isPaused = false;
     deployment.startFaults('often');
@@ -107,7 +110,8 @@ export class WrongClocks {
     workload.isPaused = true; // its backlogs stay, and the rest of the time would only add to the cost
     await this.#calm();
     if (prng.chance(0.5)) await this.#crashUnderDevices(number, { machine, peer });
-    if (prng.chance(0.25)) {
+    const isUnnoticed = prng.chance(0.25);
+    if (isUnnoticed) {
       say('operator', 'does not notice for an hour');
       if (seemsLater) items.excuse('session');
       await this.#skip(UNNOTICED_MS);
@@ -119,6 +123,9 @@ export class WrongClocks {
     const correction = prng.pick(['corrected while running', 'corrected while stopped']);
     say('operator', `the clock is ${correction}`);
     count(correction);
+    // A clock that has passed the time from which it was set back looks right, so its correction looks like downtime.
+    const hasCaughtUp = isUnnoticed && errorMs < 0 && -errorMs <= UNNOTICED_MS;
+    if (hasCaughtUp && correction === 'corrected while stopped') items.age(-errorMs);
     if (correction === 'corrected while stopped') await this.#restart(machine, () => setError(0));
     else setError(0);
     await this.#calm();
