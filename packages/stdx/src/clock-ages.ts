@@ -90,7 +90,11 @@ function moved(steps: readonly ClockStep[], from: number, stampMs: number, nowMs
   for (let i = from; i < steps.length; i++) {
     const { atMs, byMs, kind, lowestMs = ms, undoesMs = -byMs } = at(steps, i);
     if (kind === 'foreign') {
-      if (ms < atMs && ms + byMs + laterMs <= nowMs + CLOCK_SKEW_MS_MAX) ms += byMs;
+      const aheadMs = ms + byMs + laterMs - nowMs;
+      // The local clock may be a little behind the corrected one. The timestamp is then as young as it can be.
+      const isJustAhead = aheadMs <= STARTUP_GRACE.gapMs && byMs > 2 * STARTUP_GRACE.gapMs;
+      if (ms < atMs && aheadMs <= CLOCK_SKEW_MS_MAX) ms += byMs;
+      else if (ms < atMs && isJustAhead) ms += byMs - aheadMs;
       continue;
     }
     laterMs -= byMs;

@@ -187,8 +187,8 @@ export class ClockSteps {
     const wallMs = Math.floor(this.#wallTime());
     const history = run && run.lastMs === this.#restoredRun?.lastMs ? this.#history : this.#continued(own, run, wallMs);
     const merged = [...history];
-    // This clock may be wrong too, so it only has to be nearer to the end of a step than to its origin.
-    const knownMs = wallMs < CLOCK_SET_FROM_MS ? Math.max(wallMs, run?.lastMs ?? 0) : wallMs;
+    // This clock may be wrong too, so its last reading that was set only has to be past the middle of a step.
+    const knownMs = [...history.map(originOf), wallMs].findLast((ms) => ms >= CLOCK_SET_FROM_MS) ?? wallMs;
     const hasPassed = ({ atMs, byMs }: ClockStep) => atMs - byMs / 2 <= knownMs;
     for (const step of ofPeers.toSorted((a, b) => b.byMs - a.byMs)) {
       if (step.byMs < 0 || !hasPassed(step) || isGap(step) || merged.some((known) => overlap(known, step))) continue;

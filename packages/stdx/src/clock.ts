@@ -68,7 +68,7 @@ function ageAt(nowMs: number, stampMs: number, steps: ClockSteps | undefined, wh
   const movedMs = stampMs + steppedSince(steps[which], stampMs, nowMs);
   const ageMs = steps.peers.ageOf(stampMs, nowMs - movedMs);
   // The peers may have made the same steps, before this clock started ahead of theirs.
-  return movedMs > stampMs ? steps.peers.ageOf(movedMs, ageMs) : ageMs;
+  return movedMs === stampMs ? ageMs : steps.peers.ageOf(movedMs, ageMs);
 }
 
 /**
