@@ -60,6 +60,8 @@ describe('brokers with random features and an operator', () => {
     ['a crash and a boot ahead just after a correction', 900_076],
     ['a node that boots ahead after all were behind', 900_087],
     ['a node that falls behind after a peer’s correction', 900_103],
+    ['a node that boots ahead after all were ahead', 900_173],
+    ['a peer’s corrections, and two starts in 1970', 900_177],
   ])('end nothing early with %s', async (_, from) => {
     expect(violationsOf(await simulate({ from, seconds: 1 }))).toEqual([]);
   });

@@ -104,11 +104,14 @@ export class WrongClocks {
     const delayedMs = world.nowMs;
     if (machine) void pause(2 * STORED_MS).then(() => ledger.hasKillSince(delayedMs) && items.forgetLastWord(lamp));
 
+    const ahead = deployment.serving.filter(({ node }) => machine && (node === machine) === errorMs > 0);
     workload.isPaused = false;
     deployment.startFaults('often');
     await Promise.all([items.create(`during ${number}`, on), pause(FAULTY_MS)]);
     workload.isPaused = true; // its backlogs stay, and the rest of the time would only add to the cost
     await this.#calm();
+    // A broker that starts while it hears no peer cannot tell its lead from downtime.
+    if (ahead.some(({ hasEnded }) => hasEnded)) items.excuse('expiring value', 'delay');
     if (prng.chance(0.5)) await this.#crashUnderDevices(number, { machine, peer });
     const isUnnoticed = prng.chance(0.25);
     if (isUnnoticed) {
