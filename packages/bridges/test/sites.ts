@@ -28,7 +28,7 @@ const DEFAULTS = {
 } as const;
 
 /** `deaf`: messages arrive, but nothing returns. `stalled`: bytes wait in both directions. */
-export type LinkState = 'up' | 'deaf' | 'stalled' | 'down';
+type LinkState = 'up' | 'deaf' | 'stalled' | 'down';
 
 export class Link {
   #state: LinkState = 'up';

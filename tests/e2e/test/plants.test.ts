@@ -174,9 +174,9 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
     await Promise.all(NODES.map((node) => cluster.run(node, {}, { launcher })));
     await writeFile(join(directory, 'cluster.toml'), centreSettings());
     const type = async (words: string) => (await run([...typed(words), '--data-path', cluster.pathOf(1)])).trim();
+    await run(['config', 'apply', 'cluster.toml', '--yes', '--data-path', cluster.pathOf(1)]);
     const passwords: string[] = [];
     for (const user of ['plant1', 'plant2', 'control']) passwords.push(await type(`users add ${user}`));
-    await type('config apply');
     expect(await type('bridges check history')).toBe('connected to the database, and "readings" has all columns');
     const runsBridge = (node: number) =>
       cluster.serverOf(node).lines.some(({ msg }) => msg === 'a bridge is connected');
