@@ -139,6 +139,7 @@ inBrowser('a bridge', () => {
       for (const text of ['plant1 (d6dcbf56', 'stream uns', '$bridge/erp'])
         expect(await page.getByText(text).count()).toBeGreaterThan(0);
     });
+    await page.getByText(/d6dcbf56-centre connected from \S+ as plant1/).waitFor();
     expect((await why('topic=uns/press')).message).toMatch(/^1 client subscribed .* The stream uns stores/);
     expect((await why('topic=uns/debug')).message).toMatch(/^No client is subscribed .* The stream uns stores/);
   });

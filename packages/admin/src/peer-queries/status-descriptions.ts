@@ -109,13 +109,13 @@ export const sentence = (text: string): string => `${text.charAt(0).toUpperCase(
 
 /** Describes an event in one sentence. The dashboard and the CLI prepend the time. */
 export function describeEvent(event: BrokerEvent): string {
-  const { kind, client, address, topic, action, reason, count } = event;
+  const { kind, client, user, address, topic, action, reason, count } = event;
   const who = client ?? (address === undefined ? 'A client' : `A client from ${address}`);
   const times = count > 1 ? `, ${int(count)} times` : '';
   const from = client === undefined || address === undefined ? '' : ` from ${address}`;
   switch (kind) {
     case 'connected':
-      return `${who} connected${from}: ${reason}${times}.`;
+      return `${who} connected${from}${user === undefined ? '' : ` as ${user}`}: ${reason}${times}.`;
     case 'left':
       return `${who} disconnected${reason === CLIENT_DISCONNECTED ? '' : `: ${reason}`}${times}.`;
     case 'closed':
