@@ -62,6 +62,7 @@ describe('brokers with random features and an operator', () => {
     ['a node that falls behind after a peer’s correction', 900_103],
     ['a node that boots ahead after all were ahead', 900_173],
     ['a peer’s corrections, and two starts in 1970', 900_177],
+    ['a delayed message that becomes due during a restart after a step back', 900_211],
   ])('end nothing early with %s', async (_, from) => {
     expect(violationsOf(await simulate({ from, seconds: 1 }))).toEqual([]);
   });

@@ -4,7 +4,7 @@
 // the change is no newer than its arrival here.
 
 import { type Clock, rebased } from '@robustmq/stdx/clock';
-import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
+import { CLOCK_SKEW_MS_MAX, originOf } from '@robustmq/stdx/clock-steps';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 
 /** Without its entry, a change counts as old for as long as its timestamp is in the future. */
@@ -36,7 +36,12 @@ export class ChangeOrder {
   /** Returns the time of the topic's last stored change, whose timestamp is `stampMs`. */
   timeOf(topicName: string, stampMs: number): number {
     const clock = this.#clock;
-    const [timeMs, nowMs] = [rebased(clock, stampMs), clock.wallTime()];
+    const timeMs = rebased(clock, stampMs);
+    const nowMs = clock.wallTime();
+    // The clock had passed the timestamp when it was set back, so the change precedes that step.
+    const isAhead = timeMs > nowMs + CLOCK_SKEW_MS_MAX;
+    const step = isAhead ? clock.steps?.own.findLast((one) => one.byMs < 0 && stampMs <= originOf(one)) : undefined;
+    if (step !== undefined && step.atMs <= nowMs) return step.atMs;
     const arrivedMs = this.#arrivals.get(topicName);
     if (arrivedMs !== undefined) return Math.min(timeMs, nowMs - Math.ceil(clock.now() - arrivedMs));
     if (timeMs <= nowMs) return timeMs;
