@@ -63,6 +63,7 @@ describe('brokers with random features and an operator', () => {
     ['a node that boots ahead after all were ahead', 900_173],
     ['a peer’s corrections, and two starts in 1970', 900_177],
     ['a delayed message that becomes due during a restart after a step back', 900_211],
+    ['a node that boots ahead again after its correction', 900_224],
   ])('end nothing early with %s', async (_, from) => {
     expect(violationsOf(await simulate({ from, seconds: 1 }))).toEqual([]);
   });
