@@ -183,6 +183,16 @@ describe('a skewed peer', () => {
     expect(timeAgo(clock, 30_000)).toBe(START - behindMs);
   });
 
+  it.each([
+    [['behind', 'behind'], 0],
+    [['behind'], 0],
+    [['behind', 'right'], 2 * HOUR],
+  ])('among the peers %j makes a node subtract the skew from older data, if it is the majority', (peers, ageMs) => {
+    const clock = new ManualClock({ wallTimeMs: START });
+    for (const [i, peer] of peers.entries()) clock.steps.peers.observe(`${i}`, START - (peer === 'right' ? 0 : DAY));
+    expect(ageOf(clock, START - 2 * HOUR)).toBe(ageMs);
+  });
+
   it('leaves the timestamps alone that it cannot have made', () => {
     const clock = new ManualClock({ wallTimeMs: START });
     for (const behindMs of [0, 2 * HOUR, 2 * HOUR, 0]) {

@@ -6,7 +6,7 @@
 import { uptime } from 'node:os';
 import timers from 'node:timers';
 import { assert } from './assert.js';
-import { type ClockStep, ClockSteps, cutoffOf, steppedSince } from './clock-steps.js';
+import { ClockSteps, cutoffOf, steppedSince } from './clock-steps.js';
 import { type Duration, milliseconds } from './duration.js';
 
 /**
@@ -63,17 +63,9 @@ export function retentionAgeOf(clock: Clock, stampMs: number): number {
   return ageAt(clock.wallTime(), stampMs, clock.steps, 'withGaps');
 }
 
-const isOwn = ({ kind }: ClockStep): boolean => kind !== 'foreign';
-
 function ageAt(nowMs: number, stampMs: number, steps: ClockSteps | undefined, which: 'all' | 'withGaps'): number {
   if (steps === undefined) return nowMs - stampMs;
-  const movedMs = stampMs + steppedSince(steps[which], stampMs, nowMs);
-  const ageMs = steps.peers.ageOf(stampMs, nowMs - movedMs);
-  // The peers may have made the same steps, before this clock started ahead of theirs.
-  const lowerMs = movedMs === stampMs ? ageMs : steps.peers.ageOf(movedMs, ageMs);
-  // Such a start looks like the return from an earlier backward step, which the peers have not made.
-  const last = steps.all.findLast(isOwn);
-  return last?.kind === 'start' && last.byMs > 0 ? steps.peers.ageOf(movedMs - last.byMs, lowerMs) : lowerMs;
+  return steps.peers.ageOf(stampMs, nowMs - stampMs - steppedSince(steps[which], stampMs, nowMs));
 }
 
 /**

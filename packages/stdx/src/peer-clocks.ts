@@ -1,7 +1,8 @@
 // Remembers the clocks of peers that differ from the local one, because a timestamp does not say whose it is.
 //
 // A timestamp that such a clock has shown gets its age on that clock, if that is lower. So a node that is ahead expires
-// nothing early, and nobody expires the data of a node that is behind early. No node needs to know which clock is right.
+// nothing early, and nobody expires the data of a node that is behind early. A node that has started ahead of most peers
+// also subtracts that skew from the age of everything before its start, whichever clock has dated it.
 
 import { CLOCK_SET_FROM_MS, CLOCK_SKEW_MS_MAX } from './clock-ages.js';
 
@@ -31,11 +32,13 @@ interface PeerClocksDeps {
 
 export class PeerClocks {
   readonly #deps: PeerClocksDeps;
+  readonly #startedAtMs: number;
   readonly #periods: SkewedPeriod[] = [];
   readonly #peers = new Map<string, { readonly seenAtMs: number; readonly period: SkewedPeriod | undefined }>();
 
   constructor(deps: PeerClocksDeps) {
     this.#deps = deps;
+    this.#startedAtMs = deps.now();
   }
 
   /** Records a reading of a peer's clock that is at most a few seconds old. */
@@ -62,11 +65,26 @@ export class PeerClocks {
   ageOf(stampMs: number, localAgeMs: number): number {
     if (this.#periods.length === 0) return localAgeMs;
     const nowMs = this.#deps.now();
-    let ageMs = localAgeMs < -CLOCK_SKEW_MS_MAX ? Number.POSITIVE_INFINITY : localAgeMs;
+    let ageMs = localAgeMs < -CLOCK_SKEW_MS_MAX ? Number.POSITIVE_INFINITY : this.#lessSkew(localAgeMs, nowMs);
     for (const { offsetMs, fromMs, untilMs = offsetMs + nowMs } of this.#periods)
       if (stampMs >= fromMs && stampMs <= untilMs + CLOCK_SKEW_MS_MAX)
         ageMs = Math.min(ageMs, Math.max(0, Math.floor(offsetMs + nowMs - stampMs)));
     return Number.isFinite(ageMs) ? ageMs : localAgeMs;
+  }
+
+  #lessSkew(ageMs: number, nowMs: number): number {
+    const uptimeMs = Math.floor(nowMs - this.#startedAtMs);
+    if (ageMs <= uptimeMs) return ageMs;
+    let behind = 0;
+    let offsetMs = Number.POSITIVE_INFINITY;
+    for (const { period } of this.#peers.values()) {
+      if (period?.fromMs !== Number.NEGATIVE_INFINITY) continue; // it was not behind when this node first saw it
+      behind++;
+      offsetMs = Math.min(offsetMs, period.offsetMs);
+    }
+    if (2 * behind <= this.#peers.size) return ageMs;
+    const skewMs = Math.max(0, Math.ceil(this.#deps.wallTime() - offsetMs - nowMs));
+    return Math.max(uptimeMs, ageMs - skewMs);
   }
 
   /** Returns the timestamps that these clocks have shown in the last `ageMs`. */
