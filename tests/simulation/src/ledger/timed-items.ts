@@ -233,7 +233,9 @@ export class TimedItems {
     return this.#problem(batch, 'session', { isOver });
   }
 
-  async #retainedOn(on: number): Promise<Set<string>> {
+  async #retainedOn(machine: number): Promise<Set<string>> {
+    // The only active broker may have been replaced without knowing it yet, and then stays on standby.
+    const on = this.#deps.serving === 'together' ? machine : undefined;
     let found = new Set<string>();
     await this.#visit({ clientId: `timed ${++this.#clients}`, on }, async (connection) => {
       const { client, succeeds } = connection;
