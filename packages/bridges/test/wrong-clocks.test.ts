@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { prepareQueues, type Sink } from '../src/index.js';
@@ -54,6 +54,17 @@ it.each(['stays behind', 'is corrected', 'is correct at a second boot'])(
     expect([remoteValue(two, 's/door'), remoteValue(two, 's/gone')]).toEqual(['open', 'none']);
   },
 );
+
+it('a node that returns after days, with a correct clock, leaves the time of the last sync alone', async () => {
+  await using two = await startOffline();
+  const synced = await two.queueDeps.records.getRetained('cloud');
+  const { steps, run } = new ManualClock({ wallTimeMs: two.clock.wallTime() - 5 * 86_400_000 }).steps.snapshot();
+  const clock = new ManualClock({ wallTimeMs: two.clock.wallTime() });
+  clock.steps.restore(steps, [], run);
+  const deps = { ...two.queueDeps, clock, logger: nullLogger, prng: createPrng(1) };
+  await prepareQueues({ configured: { cloud: SETTINGS }, removed: [] }, deps);
+  expect((await deps.records.getRetained('cloud'))?.syncedMs).toBe(synced?.syncedMs ?? 0);
+});
 
 it('a backlog from before a boot behind does not replace a newer retained value', async () => {
   await using two = await startOffline();
