@@ -115,12 +115,18 @@ function movedFromBeyond(steps: readonly ClockStep[], end: number, stampMs: numb
     const one = at(steps, i);
     if (i > end || !endsRun(one)) candidates.push(moved(steps, i, stampMs, nowMs));
     // Correcting a clock expires nothing, so a timestamp that was in the future until then is as young as the step.
-    const isSkipped = one.kind === undefined && originOf(one) < stampMs && stampMs < one.atMs;
+    const isSkipped = one.kind === undefined && skippedFromMs(one, steps[i - 1]) < stampMs && stampMs < one.atMs;
     const isLast = i === end && (endsRun(one) || stampMs - originOf(one) <= STARTUP_GRACE.gapMs);
     if (isSkipped || isLast) candidates.push(moved(steps, i, originOf(one), nowMs));
   }
   const past = candidates.filter((ms) => ms <= nowMs + CLOCK_SKEW_MS_MAX);
   return past.length > 0 ? Math.max(...past) : Math.min(...candidates);
+}
+
+/** A step that corrects a start behind the last reading skips no time up to that reading, which had already passed. */
+function skippedFromMs(step: ClockStep, previous: ClockStep | undefined): number {
+  const isReturn = previous?.kind === 'start' && originOf(previous) <= step.atMs;
+  return isReturn ? Math.max(originOf(previous), originOf(step)) : originOf(step);
 }
 
 /** Returns the timestamp below which everything is older than `ageMs`. */

@@ -174,6 +174,30 @@ it('a board that boots months behind, and is set while it is stopped, ages nothi
   expect(stamps.map((ms) => ageOf(machine.view, ms))).toEqual([7 * DAY + 3 * MINUTE, 0]);
 });
 
+it('the gap of one data directory is no step for another one that the same process opens', () => {
+  const clock = new ManualClock({ wallTimeMs: START });
+  for (const downMs of [10 * DAY, MINUTE]) {
+    const earlier = new ManualClock({ wallTimeMs: START - 30 * DAY });
+    earlier.advance(30 * DAY - downMs);
+    const { steps, run } = earlier.steps.snapshot();
+    clock.steps.restore(steps, [], run);
+  }
+  expect([clock.steps.all, ageOf(clock, START - 11 * DAY)]).toEqual([[], 11 * DAY]);
+});
+
+it('data that is older than the history still ages on a board that always boots at its firmware date', () => {
+  const machine = new Machine();
+  const stampMs = machine.view.wallTime();
+  const agesMs = Array.from({ length: 40 }, (_, day) => {
+    machine.run(DAY);
+    machine.boot(START - 100 * DAY - machine.trueMs);
+    machine.step(0);
+    if (day === 20) machine.step(5_000); // so that the history begins with a correction
+    return ageOf(machine.view, stampMs);
+  });
+  expect(Math.min(...agesMs.slice(30))).toBeGreaterThan(25 * DAY);
+});
+
 describe('a skewed peer', () => {
   it.each([2 * MINUTE, 365 * DAY])('that is %i ms behind has its timestamps measured on its own clock', (behindMs) => {
     const clock = new ManualClock({ wallTimeMs: START });

@@ -201,7 +201,10 @@ export class ClockSteps {
   #continued(own: readonly ClockStep[], run: ClockRun | undefined, wallMs: number): ClockStep[] {
     const stored = run ? own : withStarts(own);
     const observed = this.#history.filter((step) => !stored.some((other) => isSameStep(step, other)));
-    const nowMs = observed.reduce((ms, { byMs }) => ms - byMs, wallMs); // as the clock was set at the start
+    const sum = (steps: readonly ClockStep[]) => steps.reduce((ms, { byMs }) => ms + byMs, 0);
+    const unsteppedMs = wallMs - sum(observed.filter((step) => !isGap(step))); // as the clock was set at the start
+    // A known gap is not added again. But it may be the longer downtime of another data directory, which is no step back.
+    const nowMs = Math.max(wallMs - sum(observed), Math.min(unsteppedMs, run?.lastMs ?? unsteppedMs));
     const atMs = Math.min(nowMs, ...observed.slice(0, 1).map(originOf));
     let state = restarted(stored, run, { nowMs, atMs, withinMs: Math.max(0, atMs - this.#firstMs) });
     for (const step of observed)
