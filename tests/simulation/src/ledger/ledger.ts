@@ -34,6 +34,7 @@ type QueueRecord = Pick<Deletion, 'cause' | 'code' | 'messages' | 'isExact'> & {
 export const RECORDED_MS = 3_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
+const FILTER_CHANGED = 'the filter of the queue was changed';
 /** This record shares its code with retention. */
 const NOT_STORED = 'they were queued in memory, and could not be stored before the shutdown';
 /** The steps after which a queue spans settled messages again. */
@@ -52,6 +53,7 @@ export class Ledger {
   readonly #stopsMs: number[] = [];
   readonly #deferredChecks: (() => string | undefined)[] = [];
   readonly #hasPeers: boolean;
+  haveClocksDiffered = false;
 
   constructor({ hasPeers }: { readonly hasPeers: boolean }) {
     this.#hasPeers = hasPeers;
@@ -127,7 +129,9 @@ export class Ledger {
       const healthy = [...account.entries.values()].find((one) => one.isDeadLetter && !one.hasFailed);
       if (healthy && account.hasWorkers) report(`the healthy job ${healthy.id} is a dead letter`);
       const excess = this.#overcounted(account, own);
-      if (excess > 0) report(`exact records count ${excess} messages too many`);
+      // A job that a clock which is ahead has dated may outlive a change of the filter, because it looks like a later one.
+      const mayBeKept = this.haveClocksDiffered && own.some(({ cause }) => cause === FILTER_CHANGED);
+      if (excess > 0 && !mayBeKept) report(`exact records count ${excess} messages too many`);
       const limit = this.#upperLimit(account);
       if (own.some(({ isExact }) => !isExact) && total(own) > limit)
         report(`the records exceed the upper limit of ${limit}`);

@@ -94,6 +94,7 @@ export class WrongClocks {
     say('operator', `${what}, by ${Math.round(errorMs / MINUTE_MS)} min`);
     count(name);
     if (machine) count('skewed nodes');
+    ledger.haveClocksDiffered ||= machine !== undefined;
     if (seemsLater) items.excuse('expiring value', 'delay');
     if (begins === 'boot') await this.#restart(machine, () => setError(errorMs));
     else setError(errorMs);

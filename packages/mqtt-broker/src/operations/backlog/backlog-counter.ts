@@ -2,7 +2,7 @@
 // What is deleted, or cannot be read within the budget, is counted whole, which gives an upper bound.
 
 import { at } from '@robustmq/stdx/at';
-import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
+import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
 import { forEachTimeSliced, SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { TopicTrie } from '../../sessions/routing/topic-trie.js';
@@ -48,6 +48,8 @@ const PAGES_MAX = 1_000;
 /** Few portions have more filters, and indexing them again for each shard would cost more than testing every message. */
 const INDEXED_FILTERS_MAX = 1_000;
 
+const RETRY_MS = 250;
+
 export class BacklogCounter {
   readonly #deps: BacklogCounterDeps;
   readonly #slice: SharedTimeSlice;
@@ -67,13 +69,18 @@ export class BacklogCounter {
 
   /** Returns the counts in input order. Never rejects. */
   async count(backlogs: readonly Countable[]): Promise<BacklogCount[]> {
-    const { clock, counter, storage, ids } = this.#deps;
-    const endOf = async (id: string) => (await this.#inTime(() => storage.describeShard(id)))?.end ?? 0;
-    const ends = backlogs.some(({ laterFrom }) => laterFrom) ? await Promise.all(ids.map(endOf)) : [];
+    const { clock, counter, ids } = this.#deps;
+    const read = backlogs.some(({ laterFrom }) => laterFrom) ? await Promise.all(ids.map((id) => this.#endOf(id))) : [];
+    const ends = read.map((end) => end ?? 0);
     const counts: BacklogCount[] = [];
     const byShard = ids.map((): Part[] => []);
     await forEachTimeSliced(clock, backlogs, ({ portions, unlogged, later, laterFrom = [] }) => {
-      const count = { messages: unlogged.length, expired: 0, byShard: [], isExact: true };
+      const count = {
+        messages: unlogged.length,
+        expired: 0,
+        byShard: [],
+        isExact: !later || !read.includes(undefined),
+      };
       counts.push(count);
       for (const [index, portion] of [...portions, ...(later ? portionsBetween(laterFrom, ends, later) : [])].entries())
         if (portion.includes === undefined) add(count, portion, offsetsIn([portion], counter));
@@ -88,6 +95,15 @@ export class BacklogCounter {
           count.isExact &&= offsets === 0;
         });
     return counts;
+  }
+
+  /** Peers store messages while this broker cannot reach storage, and only the log end bounds their number. */
+  async #endOf(id: string): Promise<number | undefined> {
+    const { clock, storage } = this.#deps;
+    for (; ; await pause(clock, RETRY_MS)) {
+      const shard = await this.#inTime(() => storage.describeShard(id));
+      if (shard !== undefined || clock.now() + RETRY_MS >= this.#deadlineMs) return shard?.end;
+    }
   }
 
   /** Returns the ranges that could not be read. */
