@@ -198,6 +198,15 @@ it('data that is older than the history still ages on a board that always boots 
   expect(Math.min(...agesMs.slice(30))).toBeGreaterThan(25 * DAY);
 });
 
+it('data keeps its age if the first boot after release 0.15.0, which stored no last reading, is in 1970', () => {
+  const clock = new ManualClock({ wallTimeMs: 20_000 });
+  clock.steps.restore([{ atMs: START, byMs: HOUR, lowestMs: START - 2 * HOUR }], []);
+  const substitute = { wallTime: () => START + 9 * DAY };
+  clock.steps.follow(substitute);
+  const view = Object.assign(Object.create(null), substitute, { steps: clock.steps });
+  expect([START + DAY, START - 3 * HOUR].map((ms) => ageOf(view, ms))).toEqual([8 * DAY, 9 * DAY + 2 * HOUR]);
+});
+
 describe('a skewed peer', () => {
   it.each([2 * MINUTE, 365 * DAY])('that is %i ms behind has its timestamps measured on its own clock', (behindMs) => {
     const clock = new ManualClock({ wallTimeMs: START });

@@ -175,6 +175,12 @@ export class ClockSteps {
     const byMs = wallMs - this.#last.wallMs;
     this.#wallTime = () => substitute.wallTime();
     this.#last = { nowMs, wallMs };
+    // Without a stored run, the start was measured from the last step. But that run lasted until the substitute's time.
+    const start = this.#history.at(-1);
+    if (!this.#knowsLastRun && start?.kind === 'start' && start.atMs < CLOCK_SET_FROM_MS && -byMs < start.byMs) {
+      const longer = (step: ClockStep) => (step === start ? { ...start, byMs: -byMs } : step);
+      this.#set(this.#history.map(longer), this.#withGaps.map(longer));
+    }
     if (Math.abs(byMs) >= STEP_MS_MIN) this.#add({ atMs: wallMs, byMs, lowestMs: this.#lowestMs, kind: 'substitute' });
   }
 
