@@ -3,7 +3,7 @@
 // then, the broker counts on from the last time that it knows.
 //
 // Only a clock before 2026 is unset. A later one is believed even if it is far behind the stored data, because the
-// earlier clock may have been the wrong one. The difference is a step, and ages nothing (stdx/clock-restart.ts).
+// earlier clock may have been the wrong one. The difference is a step, and ages nothing (stdx/src/clock-restart.ts).
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Clock, rebased } from '@robustmq/stdx/clock';
