@@ -81,7 +81,7 @@ const EXAMPLE = `time = "\${time}", celsius = "\${json.temperature}"`;
 /** Creates the sink for validated settings. `reader` identifies the bridge and the cluster whose log it reads. */
 export function createSink(
   settings: SinkSettings,
-  { reader, clock }: { readonly reader: string; readonly clock: Clock },
+  { reader, clock, startedAtMs }: { readonly reader: string; readonly clock: Clock; readonly startedAtMs?: number },
 ): Sink {
   const {
     username,
@@ -113,7 +113,7 @@ export function createSink(
   if (targetOf(first) === 'web server')
     return new WebhookSink({ url: url.href, batch, concurrency, headers, ...tls }, clock);
   const trustsOrigins = Boolean(settings.trust_origin?.length);
-  return new PostgresSink({ url: url.href, table, columns, reader, trustsOrigins, ...tls }, clock);
+  return new PostgresSink({ url: url.href, table, columns, reader, trustsOrigins, startedAtMs, ...tls }, clock);
 }
 
 function kafkaAddress(url: string): Address {

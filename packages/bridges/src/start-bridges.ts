@@ -280,6 +280,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const onDiscarded: OnDiscarded = (why, messages) =>
     broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages);
   const deadLetterSpace = new DeadLetterSpace({ clock, streams: (filter) => broker.admin.streams.list(filter) });
+  const startedAtMs = clock.wallTime();
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
@@ -343,7 +344,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
           { ...session, onWarning, diagnosis, qos0, sentValues, prng, dial: deps.dial ?? dial },
           signal,
         );
-      const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
+      const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock, startedAtMs });
       const onAnswer = (topic: string, unredacted: string) =>
         logger.debug({ bridge: name, topic }, `the target of a bridge answered: ${unredacted}`);
       return await SinkSession.open(reading, { ...session, sink, onAnswer }, signal);

@@ -5,6 +5,7 @@
 import type { Properties } from '@robustmq/mqtt-broker/client';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { Reason } from './reason.js';
+import type { ReplayPosition } from './stream-checkpoint.js';
 import type { ReadStream } from './stream-reader-interface.js';
 
 export interface SinkMessage {
@@ -128,7 +129,12 @@ export interface Sink {
    * there, which gives exactly-once delivery. Only a sink that commits checkpoints atomically with its writes has this
    * method. For `since`, see QueuedFilter.
    */
-  resumeOffset?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
+  resumeOffset?(
+    filter: string,
+    read?: ReadStream,
+    since?: number,
+    replay?: ReplayPosition,
+  ): Promise<number | undefined>;
   /** Drops deferred messages that will not be passed again. A sink needs this if it buffers them. */
   forget?(messages: readonly SinkMessage[]): void;
   /** Called periodically while there is nothing to write. An exception ends the session. */

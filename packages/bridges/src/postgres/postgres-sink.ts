@@ -25,7 +25,14 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Client } from 'pg';
 import type { Reason } from '../contract/reason.js';
 import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
-import { type Checkpoint, checkpointAfter, isCommitted, resumeOffset } from '../contract/stream-checkpoint.js';
+import {
+  type Checkpoint,
+  checkpointAfter,
+  isCommitted,
+  isUnreliable,
+  type ReplayPosition,
+  resumeOffset,
+} from '../contract/stream-checkpoint.js';
 import type { ReadStream } from '../contract/stream-reader-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
@@ -63,6 +70,8 @@ export interface PostgresOptions extends TlsFiles {
   readonly reader: string;
   /** Whether rows can have the times of other sites. */
   readonly trustsOrigins?: boolean;
+  /** When the bridge started; see isUnreliable(). */
+  readonly startedAtMs?: number | undefined;
 }
 
 /** This sink's progress in the stream of a filter. */
@@ -71,7 +80,7 @@ interface Progress {
   readonly checkpoint: Checkpoint | undefined;
   /** The offset to resume from if the checkpoint disappears. */
   readonly origin: number;
-  /** Whether the checkpoint has only an offset, and that offset belongs to another stream. */
+  /** Whether the checkpoint has only an offset that belongs to another stream, or is unreliable. */
   readonly isObsolete?: boolean;
 }
 
@@ -164,7 +173,12 @@ export class PostgresSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async resumeOffset(filter: string, read?: ReadStream, since?: number): Promise<number | undefined> {
+  async resumeOffset(
+    filter: string,
+    read?: ReadStream,
+    since?: number,
+    replay?: ReplayPosition,
+  ): Promise<number | undefined> {
     const checkpoints = await this.#withClient(new AbortController().signal, (client) =>
       this.#checkpoints.read(client),
     );
@@ -173,6 +187,12 @@ export class PostgresSink implements Sink {
     // later, so such a checkpoint belongs to another stream.
     const usable = since === undefined || checkpoint?.last ? checkpoint : undefined;
     const offset = usable && read ? await resumeOffset(usable, { filter, read }) : usable?.next;
+    const nowMs = this.#clock.wallTime();
+    const { startedAtMs = nowMs } = this.#options;
+    if (usable && read && replay && (await isUnreliable(usable, { filter, read, replay, startedAtMs, nowMs }))) {
+      this.#progress.set(filter, { checkpoint, origin: 0, isObsolete: true });
+      return Math.min(offset ?? replay.cursor, replay.cursor);
+    }
     this.#progress.set(filter, { checkpoint, origin: 0, isObsolete: offset === undefined && !checkpoint?.last });
     return offset;
   }
