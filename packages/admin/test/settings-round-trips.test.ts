@@ -113,6 +113,8 @@ const choicesOf = ({ address, jwt, passwordFile }: Services): Record<string, rea
   'bridges.NAME.nodes': [[1]],
   'bridges.NAME.out': [['up/#'], ['-up/debug', 'up/#']],
   'bridges.NAME.in': [['down/#']],
+  'bridges.NAME.notify_topic': ['state/edge'],
+  'bridges.NAME.trust_origin': [['up/#'], ['-up/notes', 'up/#']],
   'bridges.NAME.max_age': ['1h', '2h'],
 });
 
