@@ -1,7 +1,10 @@
 // One sender of invalid messages does not stop a bridge, and a target that rejects everything keeps its queue.
 
 import { describe, expect, it, jest } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
+import { nextTurn } from '@robustmq/stdx/pause';
 import type { Sink } from '../src/index.js';
+import { LookAhead } from '../src/mqtt/look-ahead.js';
 import { HttpPost } from '../src/webhook/http-post.js';
 import { WebhookSink } from '../src/webhook/webhook-sink.js';
 import { LimitedService } from './limited-service.js';
@@ -19,9 +22,10 @@ const SINKS: Record<string, Pick<Sink, 'batchMax' | 'concurrency' | 'resumeOffse
 const WINDOW = 50;
 
 async function start(kind: string, settings: { max_age?: string } = {}, stream?: string) {
-  const target = { isBroken: false, accepted: [] as string[] };
+  const target = { isBroken: false, deniesAlarms: false, accepted: [] as string[] };
   const authorizer = {
-    mayPublish: (_: unknown, topic: string) => (target.isBroken || topic.includes('bad') ? 'deny' : 'allow'),
+    mayPublish: (_: unknown, topic: string) =>
+      target.isBroken || topic.includes('bad') || (target.deniesAlarms && topic.includes('alarm')) ? 'deny' : 'allow',
     maySubscribe: () => 'allow' as const,
   } as const;
   const two = await TwoBrokers.start({
@@ -199,6 +203,20 @@ describe.each([undefined, 'denied t/bad/#', 'all t/#'])('MQTT, with the stream %
     expect([run.target.accepted, run.bridge.stats.refused]).toEqual([['hot', 'hotter', 'hot'], 165]);
   });
 
+  it('a topic that is allowed again keeps its order', async () => {
+    await using run = await start('MQTT', {}, stream);
+    run.target.deniesAlarms = true;
+    await run.publish(() => 't/bad/0', denied.slice(0, 30));
+    await run.publish(() => 't/alarm', ['first']);
+    await run.publish(() => 't/bad/0', denied);
+    await run.publish(() => 't/alarm', ['second']);
+    await run.pass(8);
+    run.target.deniesAlarms = false;
+    await run.publish(() => 't/alarm', ['third']);
+    await run.pass(40);
+    expect(run.target.accepted).toEqual(['first', 'second', 'third']);
+  });
+
   it('a target that rejects everything keeps more messages than the largest window holds', async () => {
     await using run = await start('MQTT', {}, stream);
     run.target.isBroken = true;
@@ -211,6 +229,31 @@ describe.each([undefined, 'denied t/bad/#', 'all t/#'])('MQTT, with the stream %
     await run.pass(20);
     expect(run.target.accepted).toEqual(numbered('hot', 3));
   });
+});
+
+it('The look-ahead sends no message before an earlier one that it has passed', async () => {
+  const history = {};
+  const queued = ['held', 'other', 'held'].map((topicName, offset) => ({ topicName, position: `0-${offset}` }));
+  const held = new Set(['held']);
+  const copies: string[] = [];
+  const lookAhead = new LookAhead({
+    history,
+    isStuck: () => true,
+    isCandidate: (topicName) => !held.has(topicName),
+    endHold: () => {},
+    async *unsent(offsets) {
+      for (const [offset, message] of [...queued.entries()].slice(offsets.get('0'))) {
+        offsets.set('0', offset);
+        yield { ...message, sendCopy: () => copies.push(message.position) > 0 };
+      }
+    },
+  });
+  lookAhead.tryNext();
+  await nextTurn(systemClock);
+  held.clear(); // its messages have expired
+  lookAhead.onRejected();
+  await nextTurn(systemClock);
+  expect(copies).toEqual(['0-1']);
 });
 
 it.each([

@@ -42,6 +42,13 @@ export class LookAhead {
     this.#deps = deps;
   }
 
+  /** Called when a hold begins. The search starts over, because the remote broker may accept other topics by now. */
+  onHold(): void {
+    if (this.#isSearching || this.#awaited !== undefined || this.#deps.history.acceptedAhead !== undefined) return;
+    this.#offsets.clear();
+    this.#tried.clear();
+  }
+
   /** Tries the next topic, if there is one. */
   tryNext(): void {
     if (this.#isSearching || this.#awaited !== undefined || !this.#deps.isStuck()) return;
@@ -58,9 +65,10 @@ export class LookAhead {
     for await (const { topicName, position, sendCopy } of unsent(this.#offsets)) {
       if (!isStuck()) return;
       if (position === history.acceptedAhead) return endHold();
-      if (this.#tried.has(topicName) || !isCandidate(topicName)) continue;
+      if (this.#tried.has(topicName)) continue;
       if (this.#tried.size === TRIED_MAX) this.#tried.clear();
-      this.#tried.add(topicName);
+      this.#tried.add(topicName); // also if it is held, because a later message would overtake this one
+      if (!isCandidate(topicName)) continue;
       this.#awaited = { topicName, position };
       if (sendCopy(COPY)) return;
       this.#awaited = undefined;
