@@ -57,6 +57,29 @@ describe('an MQTT bridge', () => {
     expect(two.bridge.originHint).toContain('set trust_origin = ["-t/far/notes", "t/far/#", "t/#"]');
   });
 
+  it('makes no message too large for a subscriber, also when it is resent', async () => {
+    await using two = await TwoBrokers.start();
+    await two.startBridge({ out: ['t/#'], path: false });
+    const properties = { maximumPacketSize: 100, sessionExpiryInterval: 60 };
+    const connect = () => two.cloud.connect({ clientId: 'small', cleanStart: false, properties });
+    const reader = await connect();
+    await reader.subscribe('t/#', { qos: 1 });
+    for (const bytes of [10, 90, 100])
+      await two.edge.broker.publish({ topicName: 't/a', payload: 'x'.repeat(bytes), qos: 1 });
+    const receivedBy = async (client: typeof reader) => {
+      await two.idle();
+      return client
+        .take()
+        .flatMap((one) => (one.type === 'publish' ? [[one.payload.length, originsOf(one).length]] : []));
+    };
+    const expected = [
+      [10, 1],
+      [90, 0],
+    ];
+    expect(await receivedBy(reader)).toEqual(expected);
+    expect(await receivedBy(await connect())).toEqual(expected);
+  });
+
   it('gives QoS 0 outside a stream, and a synchronized retained value, only a time', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();

@@ -867,7 +867,9 @@ export class PersistentSessionDelivery
       return;
     }
     message.ageTo(expiryNow(this.#deps.clock, message));
-    const frame = message.frame(shapeFor(link.port, { message, terms }, qos));
+    const shape = shapeFor(link.port, { message, terms }, qos);
+    const whole = message.frame(shape);
+    const frame = fits(whole, link.port.maximumPacketSize) ? whole : message.withoutOrigin().frame(shape);
     if (!fits(frame, link.port.maximumPacketSize)) {
       // This connection may have a smaller Maximum Packet Size than the previous connection.
       this.#deps.stats.onTooLarge(frame, { client: this.queue, topic: found.topicName, qos });

@@ -42,13 +42,17 @@ export function sendPublish<Sent extends Sending>(
   handshakes?: Handshakes<Sent>,
 ): SendOutcome {
   const { terms } = sending;
-  const message = hasDeliveryChecks(port) ? applyDeliveryChecks(port, sending, stats) : sending.message;
+  let message = hasDeliveryChecks(port) ? applyDeliveryChecks(port, sending, stats) : sending.message;
   if (message === undefined) return 'withheld';
   const qos = lowerQoS(message.qos, terms.qos);
   const lineUp = qos === 0 ? port.lineUp : undefined;
   if (lineUp !== undefined) message.own(); // the frame outlives this tick
   const shape = shapeFor(port, { message, terms }, qos);
-  const frame = message.frame(shape);
+  let frame = message.frame(shape);
+  if (!fits(frame, port.maximumPacketSize)) {
+    message = message.withoutOrigin();
+    frame = message.frame(shape);
+  }
   if (!fits(frame, port.maximumPacketSize)) {
     const isForGroup = sending.assignment?.kind === 'group';
     stats.onTooLarge(frame, { client: port.clientId, topic: message.topicName, qos, isForGroup });
