@@ -1,7 +1,7 @@
 // Random histories of steps, crashes and boots with wrong clocks. The test knows the true time, and the code does not.
 
 import { describe, expect, it } from '@jest/globals';
-import { ageOf, ManualClock, retentionAgeOf, timeAgo } from './clock.js';
+import { ageOf, expiryAgeOf, ManualClock, retentionAgeOf, timeAgo } from './clock.js';
 import { CLOCK_SET_FROM_MS, CLOCK_SKEW_MS_MAX, STARTUP_GRACE } from './clock-steps.js';
 import { createPrng } from './prng.js';
 
@@ -224,6 +224,20 @@ describe('a skewed peer', () => {
     const clock = new ManualClock({ wallTimeMs: START });
     for (const [i, peer] of peers.entries()) clock.steps.peers.observe(`${i}`, START - (peer === 'right' ? 0 : DAY));
     expect(ageOf(clock, START - 2 * HOUR)).toBe(ageMs);
+  });
+
+  it('that is alone in being behind revives no expired message, and dates its own by the majority', () => {
+    const [right, slow] = [0, 40_000].map((behindMs) => new ManualClock({ wallTimeMs: START - behindMs }));
+    right.steps.peers.observe('slow', slow.wallTime());
+    for (const channel of ['node', 'broker']) slow.steps.peers.observe('right', START, channel);
+    expect([expiryAgeOf(right, START - 45_000), slow.steps.peers.majorityTime(START - 40_000)]).toEqual([
+      5_000,
+      START - 40_000,
+    ]);
+    for (const clock of [right, slow]) clock.steps.peers.observe('third', START);
+    const stampMs = slow.steps.peers.majorityTime(slow.wallTime());
+    for (const clock of [right, slow]) clock.advance(36_000);
+    expect([stampMs, expiryAgeOf(right, stampMs), expiryAgeOf(slow, stampMs)]).toEqual([START, 36_000, 36_000]);
   });
 
   it('leaves the timestamps alone that it cannot have made', () => {

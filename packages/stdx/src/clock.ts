@@ -63,6 +63,13 @@ export function retentionAgeOf(clock: Clock, stampMs: number): number {
   return ageAt(clock.wallTime(), stampMs, clock.steps, 'withGaps');
 }
 
+/** @internal Like ageOf(), for a Message Expiry Interval. A single peer whose clock is behind does not lower it. */
+export function expiryAgeOf(clock: Clock, stampMs: number): number {
+  const nowMs = clock.wallTime();
+  const localMs = nowMs - stampMs - steppedSince(clock.steps?.all ?? [], stampMs, nowMs);
+  return clock.steps?.peers.ageOf(stampMs, localMs, 'majority') ?? localMs;
+}
+
 function ageAt(nowMs: number, stampMs: number, steps: ClockSteps | undefined, which: 'all' | 'withGaps'): number {
   if (steps === undefined) return nowMs - stampMs;
   return steps.peers.ageOf(stampMs, nowMs - stampMs - steppedSince(steps[which], stampMs, nowMs));

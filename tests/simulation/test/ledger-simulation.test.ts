@@ -56,6 +56,8 @@ describe('brokers with random features and an operator', () => {
   it.each([
     ['a peer’s correction that an own, larger step spans, and a boot in 1970', 900_025],
     ['a ban from a node whose clock is unset', 900_024],
+    ['a ban of an unset clock, and later restarts', 921_000],
+    ['a boot in 1970 after a peer was ahead', 921_041],
     ['a Clean Start on a node that cannot reach storage', 920_227],
     ['a delayed message that replaces a value from the last seconds before a boot behind', 900_027],
     ['a crash and a boot ahead just after a correction', 900_076],

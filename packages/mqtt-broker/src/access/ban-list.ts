@@ -1,7 +1,7 @@
 // The in-memory ban list, against which every CONNECT is checked.
 
 import { assert } from '@robustmq/stdx/assert';
-import { ageOf, type Clock, rebased } from '@robustmq/stdx/clock';
+import { type Clock, rebased } from '@robustmq/stdx/clock';
 import { CLOCK_SET_FROM_MS } from '@robustmq/stdx/clock-steps';
 import type { Logger } from '@robustmq/stdx/logger';
 import { TrustedAddressSet } from '../network/transport/trusted-address-set.js';
@@ -75,7 +75,8 @@ export class BanList {
   #termOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): Term | undefined {
     if (untilMs === undefined || forMs === undefined) return undefined;
     const sinceMs = untilMs - forMs;
-    const startsNow = from === 'watch' || sinceMs < CLOCK_SET_FROM_MS || ageOf(this.#clock, sinceMs) < 0;
+    const timeMs = rebased(this.#clock, sinceMs);
+    const startsNow = from === 'watch' || timeMs < CLOCK_SET_FROM_MS || timeMs > this.#clock.wallTime();
     return { sinceMs: startsNow ? this.#clock.wallTime() : sinceMs, forMs };
   }
 

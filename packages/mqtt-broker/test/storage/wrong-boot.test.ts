@@ -258,3 +258,22 @@ describe('on a node that is two hours ahead of a peer', () => {
     expect([(await broker.connect(device('ended'))).connack.sessionPresent, await retained('+')]).toEqual([false, []]);
   });
 });
+
+it('a node that is behind two peers dates its expiring messages by their clocks', async () => {
+  for (const peer of ['2', '3']) broker.clock.steps.peers.observe(peer, START + HOUR);
+  const properties = { messageExpiryInterval: 60 };
+  await publish('state', 'on', { retain: true, properties });
+  await publish('$delayed/1/later', 'due', { retain: true, properties });
+  (await broker.connect(device('lost', 0, will('status', properties)))).link.cut();
+  await broker.advance('2s');
+  for (const key of ['state', 'later', 'status']) {
+    const stored = await broker.storage.readByKey('mqtt/default/retained', { key });
+    const { publishedAtMs, expiresAtMs } = new StoredMessage(stored?.payload as Buffer);
+    expect([publishedAtMs, expiresAtMs]).toEqual(
+      [0, MINUTE].map((ms) => START + HOUR + ms + (key === 'later' ? 1000 : 0)),
+    );
+  }
+  expect((await retained('+')).sort()).toEqual(['due', 'offline', 'on']);
+  await broker.advance('1m');
+  expect(await retained('+')).toEqual([]);
+});

@@ -111,9 +111,11 @@ export class WrongClocks {
     await Promise.all([items.create(`during ${number}`, on), pause(FAULTY_MS)]);
     workload.isPaused = true; // its backlogs stay, and the rest of the time would only add to the cost
     await this.#calm();
-    // A broker that starts while it hears no peer cannot tell its lead from downtime.
-    if (ahead.some(({ hasEnded }) => hasEnded)) items.excuse('expiring value', 'delay');
+    const hasEndedInFaults = ahead.some(({ hasEnded }) => hasEnded);
     if (prng.chance(0.5)) await this.#crashUnderDevices(number, { machine, peer });
+    // A broker that starts while it hears no peer cannot tell its lead from downtime.
+    const isAlone = ahead.some(({ hasEnded }) => hasEnded) && (hasEndedInFaults || deployment.brokers.length === 2);
+    if (isAlone) items.excuse('expiring value', 'delay');
     const isUnnoticed = prng.chance(0.25);
     if (isUnnoticed) {
       say('operator', 'does not notice for an hour');

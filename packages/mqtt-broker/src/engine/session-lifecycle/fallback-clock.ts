@@ -7,7 +7,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Clock, rebased } from '@robustmq/stdx/clock';
-import { CLOCK_SET_FROM_MS, originOf } from '@robustmq/stdx/clock-steps';
+import { CLOCK_SET_FROM_MS, originOf, STARTUP_GRACE } from '@robustmq/stdx/clock-steps';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardStorage } from '@robustmq/storage-adapter';
 import { SessionStore } from '../../sessions/state/session-store.js';
@@ -33,14 +33,15 @@ export async function plausibleClock(clock: Clock, deps: PlausibleClockDeps): Pr
   return substitute;
 }
 
-/** The clock's last reading counts, and any later timestamp. One that the clock showed before a correction does not. */
+/** The last stored reading counts, and a timestamp of the minutes after it. A later one may be from a wrong clock. */
 function lastKnownTime(clock: Clock, timestamps: readonly number[]): number {
   const lost = clock.steps?.own.findLast(
     (step) => step.atMs < CLOCK_SET_FROM_MS && originOf(step) >= CLOCK_SET_FROM_MS,
   );
   if (lost === undefined) return Math.max(...timestamps);
-  const later = timestamps.filter((ms) => rebased(clock, ms) >= lost.atMs);
-  return Math.max(originOf(lost) + Math.max(0, clock.wallTime() - lost.atMs), ...later);
+  const lastMs = originOf(lost) + Math.max(0, clock.wallTime() - lost.atMs);
+  const isLater = (ms: number) => ms <= lastMs + STARTUP_GRACE.gapMs && rebased(clock, ms) >= lost.atMs;
+  return Math.max(lastMs, ...timestamps.filter(isLater));
 }
 
 /** Returns the newest timestamps of the shards and of the sessions, or 0. Errors: StorageError, MetaError. */

@@ -21,3 +21,14 @@ it('orders the changes of a peer that is ahead by their arrival, before and afte
     expect([older() - dueMs, newer() - dueMs]).toEqual([-1000, 1000]);
   }
 });
+
+it('does not take an old change for a new one of a peer that is behind', () => {
+  const clock = new ManualClock({ wallTimeMs: Date.UTC(2027, 0, 1) });
+  const order = new ChangeOrder(clock);
+  const stampMs = clock.wallTime() - 60_000;
+  order.onChange('old', stampMs);
+  order.onLoaded();
+  clock.steps.peers.observe('slow', stampMs);
+  order.onChange('new', stampMs);
+  expect(['old', 'new'].map((topicName) => order.timeOf(topicName, stampMs))).toEqual([stampMs, clock.wallTime()]);
+});

@@ -1,10 +1,11 @@
 // Says when a topic was changed, on this broker's clock, so that a late will or delayed message can be ordered against it.
 //
 // A timestamp in the future comes from an earlier run or a peer whose clock was ahead. It says nothing about order, but
-// the change is no newer than its arrival here.
+// the change is no newer than its arrival here. A peer's clock is considered only for a change that has arrived with a
+// timestamp which the local clock does not explain, because it could make any old change look new.
 
 import { type Clock, rebased } from '@robustmq/stdx/clock';
-import { CLOCK_SKEW_MS_MAX, originOf } from '@robustmq/stdx/clock-steps';
+import { CLOCK_SKEW_MS_MAX, originOf, steppedSince } from '@robustmq/stdx/clock-steps';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 
 /** Without its entry, a change counts as old for as long as its timestamp is in the future. */
@@ -12,23 +13,24 @@ const ARRIVALS_MAX = 100_000;
 
 export class ChangeOrder {
   readonly #clock: Clock;
-  /** The monotonic time at which each change with a timestamp in the future arrived. */
+  /** The monotonic time at which each change with such a timestamp arrived. */
   readonly #arrivals = new Map<string, number>();
-  /** The small skew of healthy peers is not tracked, because that would add an entry for most of their changes. */
-  #toleranceMs = 0;
+  /** Once loaded, the small skew of healthy peers is not tracked, because that would add an entry for most of their changes. */
+  #isLoaded = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   onLoaded(): void {
-    this.#toleranceMs = CLOCK_SKEW_MS_MAX;
+    this.#isLoaded = true;
   }
 
   /** Called for each stored change. */
   onChange(topicName: string, stampMs: number): void {
     if (this.#arrivals.size > 0) this.#arrivals.delete(topicName);
-    if (stampMs <= this.#clock.wallTime() + this.#toleranceMs) return;
+    const aheadMs = stampMs - this.#clock.wallTime();
+    if (this.#isLoaded ? Math.abs(aheadMs) <= CLOCK_SKEW_MS_MAX : aheadMs <= 0) return;
     this.#arrivals.set(topicName, Math.floor(this.#clock.now()));
     if (this.#arrivals.size > ARRIVALS_MAX) deleteOldest(this.#arrivals);
   }
@@ -36,13 +38,16 @@ export class ChangeOrder {
   /** Returns the time of the topic's last stored change, whose timestamp is `stampMs`. */
   timeOf(topicName: string, stampMs: number): number {
     const clock = this.#clock;
-    const timeMs = rebased(clock, stampMs);
     const nowMs = clock.wallTime();
+    const arrivedMs = this.#arrivals.get(topicName);
+    const timeMs =
+      arrivedMs === undefined
+        ? stampMs + steppedSince(clock.steps?.all ?? [], stampMs, nowMs)
+        : rebased(clock, stampMs);
     // The clock had passed the timestamp when it was set back, so the change precedes that step.
     const isAhead = timeMs > nowMs + CLOCK_SKEW_MS_MAX;
     const step = isAhead ? clock.steps?.own.findLast((one) => one.byMs < 0 && stampMs <= originOf(one)) : undefined;
     if (step !== undefined && step.atMs <= nowMs) return step.atMs;
-    const arrivedMs = this.#arrivals.get(topicName);
     if (arrivedMs !== undefined) return Math.min(timeMs, nowMs - Math.ceil(clock.now() - arrivedMs));
     if (timeMs <= nowMs) return timeMs;
     return stampMs <= nowMs + CLOCK_SKEW_MS_MAX ? stampMs : Number.NEGATIVE_INFINITY;

@@ -18,7 +18,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
-import { ageOf, rebased, retentionAgeOf } from '@robustmq/stdx/clock';
+import { ageOf, expiryAgeOf, rebased, retentionAgeOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
@@ -31,6 +31,7 @@ import { FirstLevelUsage, type UsageLimit } from '../../../limits/first-level-us
 import type { LimitViolationReporter } from '../../../limits/limit-violation-reporter.js';
 import type { MemoryShares } from '../../../limits/memory-shares.js';
 import type { Message } from '../../../protocol/message.js';
+import { publishTime } from '../../../protocol/outgoing-message.js';
 import type { QoS } from '../../../protocol/packets.js';
 import { isTight } from '../../../protocol/publish-frame.js';
 import {
@@ -414,8 +415,12 @@ export class RetainedStore {
    * also write retained messages. It is also strictly later if the new or the previous message has QoS 2, and so may be
    * retransmitted. Otherwise the timestamps may be equal, so that a busy topic does not run ahead of the clock.
    */
-  nextTimestamp({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
-    const nowMs = this.#deps.clock.wallTime();
+  nextTimestamp({
+    topicName,
+    qos,
+    expiresAtMs,
+  }: Pick<Message, 'topicName' | 'qos'> & Partial<Pick<Message, 'expiresAtMs'>>): number {
+    const nowMs = publishTime(this.#deps.clock, expiresAtMs);
     let timeMs = nowMs;
     const follow = (lastMs: number, lastQoS: QoS) => {
       if (lastMs > nowMs + AHEAD_MS_MAX) return;
@@ -489,7 +494,7 @@ export class RetainedStore {
     const { clock, options } = this.#deps;
     const { expiresAtMs = Number.POSITIVE_INFINITY, publishedAtMs } = message;
     const endMs = Number.isFinite(expiresAtMs)
-      ? expiresAtMs - publishedAtMs + rebased(clock, publishedAtMs)
+      ? expiresAtMs - publishedAtMs + clock.wallTime() - expiryAgeOf(clock, publishedAtMs)
       : expiresAtMs;
     const ageMsMax = options.retainedAgeSecondsMax * 1000;
     if (ageMsMax === 0 || this.#memoryOnlyTopics.has(message.topicName) || isPresence(message)) return endMs;
