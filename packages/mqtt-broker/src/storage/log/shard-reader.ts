@@ -5,6 +5,7 @@
 //   - A reader has had its turn when it stops, if its consumer has taken a message.
 //   - A reader gives way to one that is reading and whose last turn is older, and continues when that one stops.
 //   - It does so only for the second half of the window, so a shard that does not respond stops no other.
+//   - If that one stops without a turn, the reader goes on until it stops itself. The other may be waiting for it.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -67,6 +68,7 @@ export class ShardReader {
   #retry: Timer | undefined;
   #lastTurn = 0;
   #hasTaken = false;
+  #hasWaitedInVain = false;
   /** The readers that have given way to this one. */
   #waiting: Set<ShardReader> | undefined;
 
@@ -89,14 +91,15 @@ export class ShardReader {
     if (this.#isReading) return;
     this.cancelRetry();
     this.#isReading = true;
+    const turn = this.#lastTurn;
     this.#read().then(
       (end) => {
-        this.#startWaiting();
+        this.#startWaiting(turn);
         if (end === 'idle') this.#consumer.onIdle?.();
       },
       (error: unknown) => {
         this.#stop();
-        this.#startWaiting();
+        this.#startWaiting(turn);
         this.#reader.onFailed(this.#consumer.consumer, error);
         this.#retry = this.#reader.clock.setTimer(RETRY_MS, () => this.start());
       },
@@ -113,19 +116,24 @@ export class ShardReader {
     this.#isReading = false;
     if (this.#hasTaken) this.#lastTurn = ++this.#reader.turns;
     this.#hasTaken = false;
+    this.#hasWaitedInVain = false;
   }
 
-  #startWaiting(): void {
+  #startWaiting(turnAtStart: number): void {
     const waiting = this.#waiting;
     this.#waiting = undefined;
-    for (const reader of waiting ?? []) reader.start();
+    for (const reader of waiting ?? []) {
+      reader.#hasWaitedInVain = this.#lastTurn === turnAtStart;
+      reader.start();
+    }
   }
 
   #rivalWithTurn(): ShardReader | undefined {
-    if (this.#lastTurn === 0) return undefined;
+    if (this.#lastTurn === 0 || this.#hasWaitedInVain) return undefined;
+    let oldest: ShardReader | undefined;
     for (const rival of this.#consumer.rivals?.() ?? [])
-      if (rival.#isReading && rival.#lastTurn < this.#lastTurn) return rival;
-    return undefined;
+      if (rival.#isReading && rival.#lastTurn < (oldest ?? this).#lastTurn) oldest = rival;
+    return oldest;
   }
 
   async #read(): Promise<'idle' | 'gave way'> {
