@@ -10,6 +10,8 @@ import { deleteOldest } from './evict-oldest-map-entry.js';
 
 /** Without its entry, a change counts as old for as long as its timestamp is in the future. */
 const ARRIVALS_MAX = 100_000;
+/** Less than the time in which a peer's failure is detected, so such a change still precedes its client's will. */
+const HEALTHY_SKEW_MS = 250;
 
 export class ChangeOrder {
   readonly #clock: Clock;
@@ -30,7 +32,7 @@ export class ChangeOrder {
   onChange(topicName: string, stampMs: number): void {
     if (this.#arrivals.size > 0) this.#arrivals.delete(topicName);
     const aheadMs = stampMs - this.#clock.wallTime();
-    if (this.#isLoaded ? Math.abs(aheadMs) <= CLOCK_SKEW_MS_MAX : aheadMs <= 0) return;
+    if (this.#isLoaded ? aheadMs <= HEALTHY_SKEW_MS && aheadMs >= -CLOCK_SKEW_MS_MAX : aheadMs <= 0) return;
     this.#arrivals.set(topicName, Math.floor(this.#clock.now()));
     if (this.#arrivals.size > ARRIVALS_MAX) deleteOldest(this.#arrivals);
   }
