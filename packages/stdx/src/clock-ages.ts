@@ -40,6 +40,9 @@ export const STARTUP_GRACE = { gapMs: 3_600_000, durationMs: 600_000, retentionM
 /** How far a timestamp may be ahead of the clock that it belongs to, because of skew between nodes. */
 export const CLOCK_SKEW_MS_MAX = 10_000;
 
+/** The time at which a failed broker counts as stopped is in the future, but it is a timestamp of the present. */
+const POSTDATED_MS_MAX = 15_000;
+
 /** Returns what the clock would have read without the step. */
 export const originOf = ({ atMs, byMs }: ClockStep): number => atMs - byMs;
 
@@ -48,7 +51,7 @@ export function steppedSince(history: readonly ClockStep[], stampMs: number, now
   if (history.length === 0) return 0;
   const steps = stepsUntil(history, nowMs);
   const isNear = (endMs: number) => stampMs - endMs <= STARTUP_GRACE.gapMs;
-  let period = { end: steps.length, endMs: nowMs };
+  let period = { end: steps.length, endMs: nowMs + POSTDATED_MS_MAX };
   let nearest = { start: -1, end: steps.length, endMs: Number.NEGATIVE_INFINITY };
   for (let i = steps.length - 1; i >= -1; i--) {
     const step = steps[i];

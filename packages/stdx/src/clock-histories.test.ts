@@ -227,7 +227,8 @@ describe('a skewed peer', () => {
   });
 
   it('that is alone in being behind revives no expired message, and dates its own by the majority', () => {
-    const [right, slow] = [0, 40_000].map((behindMs) => new ManualClock({ wallTimeMs: START - behindMs }));
+    const right = new ManualClock({ wallTimeMs: START });
+    const slow = new ManualClock({ wallTimeMs: START - 40_000 });
     right.steps.peers.observe('slow', slow.wallTime());
     for (const channel of ['node', 'broker']) slow.steps.peers.observe('right', START, channel);
     expect([expiryAgeOf(right, START - 45_000), slow.steps.peers.majorityTime(START - 40_000)]).toEqual([

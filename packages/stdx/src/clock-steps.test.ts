@@ -81,6 +81,13 @@ it('does not age a timestamp that was in the future until a step', () => {
   expect(ageOf(clock, stampMs)).toBeLessThanOrEqual(60_000);
 });
 
+it('takes a timestamp of the next seconds for a new one, although the clock has shown it before', () => {
+  const clock = new ManualClock({ wallTimeMs: Date.UTC(2027, 0, 1) });
+  clock.advance('9h');
+  step(clock, -8 * HOUR);
+  expect(ageOf(clock, clock.wallTime() + 15_000)).toBe(-15_000);
+});
+
 it('measures the timestamps of peers, whether or not they have made the step', () => {
   const clock = new ManualClock();
   const startMs = clock.wallTime();

@@ -106,9 +106,10 @@ export class PeerClocks {
     const nowMs = this.#deps.now();
     if (among === 'majority' && this.#leading && stampMs >= this.#leading.fromMs)
       return Math.floor(this.#leading.offsetMs + nowMs - stampMs);
-    let ageMs = localAgeMs < -CLOCK_SKEW_MS_MAX ? Number.POSITIVE_INFINITY : this.#lessSkew(localAgeMs, nowMs);
+    const isAhead = localAgeMs < -CLOCK_SKEW_MS_MAX; // which only a clock that is ahead explains
+    let ageMs = isAhead ? Number.POSITIVE_INFINITY : this.#lessSkew(localAgeMs, nowMs);
     for (const { offsetMs, fromMs, untilMs = offsetMs + nowMs, isBehind, isOfMajority } of this.#periods) {
-      if (among === 'majority' && isBehind && !isOfMajority) continue;
+      if (isBehind && (isAhead || (among === 'majority' && !isOfMajority))) continue;
       if (stampMs >= fromMs && stampMs <= untilMs + CLOCK_SKEW_MS_MAX)
         ageMs = Math.min(ageMs, Math.max(0, Math.floor(offsetMs + nowMs - stampMs)));
     }

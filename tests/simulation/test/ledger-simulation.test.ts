@@ -56,6 +56,8 @@ describe('brokers with random features and an operator', () => {
   it.each([
     ['a peer’s correction that an own, larger step spans, and a boot in 1970', 900_025],
     ['a ban from a node whose clock is unset', 900_024],
+    ['an adoption after all clocks were set back', 922_153],
+    ['the will of a node that is seconds ahead', 922_159],
     ['a ban of an unset clock, and later restarts', 921_000],
     ['a boot in 1970 after a peer was ahead', 921_041],
     ['a Clean Start on a node that cannot reach storage', 920_227],
