@@ -411,8 +411,8 @@ tests:
       - { series: 'bridge_connected{job="robustmq",cluster="south",instance="s",bridge="centre"}', values: 1x70 }
       - { series: 'bridge_dead_letters{job="robustmq",cluster="north",instance="n",bridge="centre"}', values: 3x70 }
       - { series: 'bridge_dead_letters{job="robustmq",cluster="south",instance="s",bridge="centre"}', values: 0x70 }
-      - { series: 'mqtt_dead_letters_bytes{job="robustmq",cluster="north",instance="n"}', values: 104857600x70 }
-      - { series: 'mqtt_dead_letters_bytes{job="robustmq",cluster="south",instance="s"}', values: 104857600x9 2147483648x60 }
+      - { series: 'dead_letters_bytes{job="robustmq",cluster="north",instance="n"}', values: 104857600x70 }
+      - { series: 'dead_letters_bytes{job="robustmq",cluster="south",instance="s"}', values: 104857600x9 2147483648x60 }
       - { series: 'journal_disk_free_bytes{job="robustmq",cluster="north",instance="n"}', values: 3e8x70 }
       - { series: 'journal_disk_free_bytes{job="robustmq",cluster="south",instance="s"}', values: 1e11x70 }
       - { series: 'cluster_tolerated_node_failures{job="robustmq",cluster="north",instance="n",component="messages"}', values: 0x70 }

@@ -18,6 +18,7 @@ const SECTIONS = [
   },
   { prefix: 'audit_', head: 'Audit log', about: 'The log of the node has each missing entry.' },
   { prefix: 'backup_', head: 'Backups', about: 'The whole cluster. Every node reports the same value.' },
+  { prefix: 'dead_letters_', head: 'Dead letters', about: 'The whole cluster.' },
   { prefix: 'mqtt_', head: 'MQTT broker', about: 'The broker on this node.' },
   {
     prefix: 'mqtt_cluster_',

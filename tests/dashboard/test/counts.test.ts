@@ -89,7 +89,7 @@ inBrowser('a bridge', () => {
     expect(listed.stdout).toMatch(/3 dead letters.*the last with status 400\n/);
     const metrics = await (await fetch(new URL('/metrics', page.url()))).text();
     expect(metrics).toMatch(/^bridge_dead_letters\{.*bridge="erp".*\} 3$/m);
-    expect(metrics).toMatch(/^mqtt_dead_letters_bytes\S* [1-9]/m);
+    expect(metrics).toMatch(/^dead_letters_bytes\S* [1-9]/m);
 
     await shows(page, '3 dead letters of the bridge erp.');
     await page.getByRole('link', { name: 'Show the bridges' }).click();

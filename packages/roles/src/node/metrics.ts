@@ -124,7 +124,7 @@ export function registerDeadLetterMetrics(
   );
   metrics.gauge(
     {
-      name: 'mqtt_dead_letters_bytes',
+      name: 'dead_letters_bytes',
       help: 'An estimate of the space that the dead letters of all queues, share groups and bridges take. Only the broker that coordinates the share groups reports it.',
     },
     async () => {
