@@ -415,7 +415,10 @@ tests:
       - { series: 'dead_letters_bytes{job="robustmq",cluster="south",instance="s"}', values: 104857600x9 2147483648x60 }
       - { series: 'journal_disk_free_bytes{job="robustmq",cluster="north",instance="n"}', values: 3e8x70 }
       - { series: 'journal_disk_free_bytes{job="robustmq",cluster="south",instance="s"}', values: 1e11x70 }
-      - { series: 'cluster_tolerated_node_failures{job="robustmq",cluster="north",instance="n",component="messages"}', values: 0x70 }
+      - {
+          series: 'cluster_tolerated_node_failures{job="robustmq",cluster="north",instance="n",component="messages"}',
+          values: 0x70,
+        }
     alert_rule_test:
       - { alertname: RobustMQNoFaultTolerance, eval_time: 20m }
       - alertname: RobustMQNoBroker
