@@ -5,8 +5,7 @@
 import type { Properties } from '@robustmq/mqtt-broker/client';
 import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { Reason } from './reason.js';
-import type { ReplayPosition } from './stream-checkpoint.js';
-import type { ReadStream } from './stream-reader-interface.js';
+import type { ReadStream, ReplayPosition } from './stream-reader-interface.js';
 
 export interface SinkMessage {
   /** Stays the same when this bridge or a trusted site resends the message, or its producer does so with a key. */

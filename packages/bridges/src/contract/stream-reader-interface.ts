@@ -1,4 +1,8 @@
 import type { Properties } from '@robustmq/mqtt-broker/client';
+import type { BridgeReplay } from '@robustmq/mqtt-broker/client/internal';
+
+/** The bridge's own position in a stream. It is stored with the stream, and goes back with it. */
+export type ReplayPosition = Pick<BridgeReplay, 'shard' | 'cursor' | 'end'>;
 
 export interface StreamEntry {
   readonly topicName: string;

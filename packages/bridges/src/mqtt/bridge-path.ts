@@ -19,7 +19,7 @@ import {
   type PublishPacket,
   withoutBridgePath,
 } from '@robustmq/mqtt-broker/client/internal';
-import { withUserProperties } from './user-properties.js';
+import { withUserProperties } from '../contract/copy-properties.js';
 
 const CHANGES_MAX = 16;
 /** Each new start multiplies the copies in a mesh. A change that keeps the topic is seldom a reply, so it gets few. */

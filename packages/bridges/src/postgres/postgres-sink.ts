@@ -30,10 +30,9 @@ import {
   checkpointAfter,
   isCommitted,
   isUnreliable,
-  type ReplayPosition,
   resumeOffset,
 } from '../contract/stream-checkpoint.js';
-import type { ReadStream } from '../contract/stream-reader-interface.js';
+import type { ReadStream, ReplayPosition } from '../contract/stream-reader-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';

@@ -8,8 +8,8 @@
 // publisher could forge it. A copy without one is from a plain subscription.
 
 import { covers, type PublishPacket, type UserProperty } from '@robustmq/mqtt-broker/client/internal';
+import { withUserProperties } from '../contract/copy-properties.js';
 import type { FilterSpan, QueuedFilter } from '../contract/queue-metadata-records.js';
-import { withUserProperties } from '../mqtt/user-properties.js';
 import { belongsToOlder } from './filter-history.js';
 import { identifierOf } from './local-session.js';
 import type { Queue } from './queue-preparation.js';
