@@ -62,6 +62,8 @@ export class WrongClocks {
     await this.#skip(items.firstEndMs - 2 * MARGIN_MS - deployment.trueTimeMs);
     await items.check('shortly before the first interval ends');
     await this.#skip(items.rightSinceMs + INTERVAL_MS + MARGIN_MS - deployment.trueTimeMs);
+    // A timer that fires late waits for the packets that are pending, and a check would renew the session meanwhile.
+    await this.#deps.pause(STORED_MS);
     await items.check('a full interval after a start with the right clock');
   }
 
