@@ -114,9 +114,9 @@ function movedFromBeyond(steps: readonly ClockStep[], end: number, stampMs: numb
   const step = steps[end];
   if (step === undefined) return stampMs;
   const candidates = [stampMs];
-  for (let i = end; i < steps.length; i++) {
+  for (let i = 0; i < steps.length; i++) {
     const one = at(steps, i);
-    if (i > end || !endsRun(one)) candidates.push(moved(steps, i, stampMs, nowMs));
+    if (i > end || (i === end && !endsRun(one))) candidates.push(moved(steps, i, stampMs, nowMs));
     // Correcting a clock expires nothing, so a timestamp that was in the future until then is as young as the step.
     const isSkipped = one.kind === undefined && skippedFromMs(one, steps[i - 1]) < stampMs && stampMs < one.atMs;
     const isLast = i === end && (endsRun(one) || stampMs - originOf(one) <= STARTUP_GRACE.gapMs);

@@ -88,6 +88,16 @@ it('takes a timestamp of the next seconds for a new one, although the clock has 
   expect(ageOf(clock, clock.wallTime() + 15_000)).toBe(-15_000);
 });
 
+it('does not age a timestamp that an earlier step has skipped, after another boot behind', () => {
+  const stampMs = Date.UTC(2027, 0, 1);
+  const first = new ManualClock({ wallTimeMs: stampMs - 2 * HOUR });
+  first.setWallTime(stampMs + 60_000);
+  const second = new ManualClock({ wallTimeMs: stampMs - 2 * HOUR + 120_000 });
+  second.steps.restore(first.steps.own, []);
+  step(second, 400 * DAY);
+  expect(ageOf(second, stampMs)).toBeLessThanOrEqual(120_000);
+});
+
 it('measures the timestamps of peers, whether or not they have made the step', () => {
   const clock = new ManualClock();
   const startMs = clock.wallTime();

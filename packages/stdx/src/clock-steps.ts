@@ -248,11 +248,17 @@ export class ClockSteps {
   }
 
   #set(history: readonly ClockStep[], withPeers: readonly ClockStep[]): void {
-    this.#history = history.slice(-STEPS_MAX);
-    this.#withGaps = withPeers.slice(-STEPS_MAX);
+    this.#history = bounded(history);
+    this.#withGaps = bounded(withPeers);
     this.#all = this.#withGaps.filter((step) => !isGap(step));
     if (!this.#history.some(isGap)) this.#graceEndsMs = undefined;
   }
+}
+
+/** Drops the oldest steps. The correction of a start goes with it, because alone it would seem to skip older data. */
+function bounded(steps: readonly ClockStep[]): readonly ClockStep[] {
+  const excess = Math.max(0, steps.length - STEPS_MAX);
+  return steps.slice(steps[excess - 1]?.kind === 'start' ? excess + 1 : excess);
 }
 
 /** A later step may shrink a gap. */
