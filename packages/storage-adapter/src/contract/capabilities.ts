@@ -33,6 +33,8 @@ export interface Capabilities {
   readonly manyWriters?: boolean;
   /** Whether a driver without `manyWriters` supports `ifEnd`. */
   readonly conditionalAppend?: boolean;
+  /** Whether the driver has eraseRecords(). Only checkErasure() tells whether it works for a shard. @internal */
+  readonly erasure?: boolean;
   /** Whether offsets are assigned without gaps. Readers must still tolerate gaps from compaction and lost records. */
   readonly denseOffsets: boolean;
 }

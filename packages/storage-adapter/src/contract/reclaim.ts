@@ -27,11 +27,16 @@ const DELAY_MS_MAX = 60_000;
 
 export function parseReclaimRequest(request: ReclaimRequest): ReclaimRequest {
   const { bounds, examinedTo, urgency } = check.object('request', request);
-  if (check.array('bounds', bounds).length % 2 !== 0) throw check.error('bounds.length', bounds.length, 'even');
-  let last = -1;
-  for (const bound of bounds) last = check.integer('one of the bounds', bound, { low: last + 1 });
-  check.integer('examinedTo', examinedTo, { low: Math.max(0, last) });
+  check.integer('examinedTo', examinedTo, { low: Math.max(0, parseBounds(bounds, 0)) });
   return { bounds, examinedTo, urgency: check.oneOf('urgency', urgency, ['routine', 'urgent'] as const) };
+}
+
+/** Checks that the bounds are ascending pairs from `low` on. Returns the last one, or `low - 1`. */
+export function parseBounds(bounds: readonly number[], low: number): number {
+  if (check.array('bounds', bounds).length % 2 !== 0) throw check.error('bounds.length', bounds.length, 'even');
+  let last = low - 1;
+  for (const bound of bounds) last = check.integer('one of the bounds', bound, { low: last + 1 });
+  return last;
 }
 
 /** Counts the offsets from `from` up to `to` that the request allows to delete. @internal */
