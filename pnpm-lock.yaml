@@ -12,6 +12,9 @@ catalogs:
     '@bufbuild/protobuf':
       specifier: 2.17.0
       version: 2.17.0
+    '@cfworker/json-schema':
+      specifier: 5.2.1
+      version: 5.2.1
     '@exodus/bytes':
       specifier: 1.16.0
       version: 1.16.0
@@ -69,6 +72,9 @@ catalogs:
     jose:
       specifier: 6.3.2
       version: 6.3.2
+    jsep:
+      specifier: 1.6.0
+      version: 1.6.0
     level:
       specifier: 10.0.0
       version: 10.0.0
@@ -492,6 +498,9 @@ importers:
 
   packages/bridges:
     dependencies:
+      '@cfworker/json-schema':
+        specifier: 'catalog:'
+        version: 5.2.1
       '@robustmq/kafka-wire':
         specifier: workspace:*
         version: link:../kafka-wire
@@ -501,6 +510,9 @@ importers:
       '@robustmq/stdx':
         specifier: workspace:*
         version: link:../stdx
+      jsep:
+        specifier: 'catalog:'
+        version: 1.6.0
     devDependencies:
       '@jest/globals':
         specifier: 'catalog:'
@@ -1724,6 +1736,9 @@ packages:
   '@bufbuild/protobuf@2.17.0':
     resolution: {integrity: sha512-hcPkSz6D7MiTU/5VBBhK+kxaYDoOdQ6yJRFJ3kS8Nydp+VZXfg1vrpABKPNod8bXMufsVCmiUJVIKFzCzta4uw==}
 
+  '@cfworker/json-schema@5.2.1':
+    resolution: {integrity: sha512-TaSpk498V22QVJgqqWEtNWXF6aN/cghlcw4PqcrAKMVlyFxv3ohaI6ZAAuAhKJ/R/saWsfR9AzUdYl854EQ4JQ==}
+
   '@changesets/apply-release-plan@7.1.1':
     resolution: {integrity: sha512-9qPCm/rLx/xoOFXIHGB229+4GOL76S4MC+7tyOuTsR6+1jYlfFDQORdvwR5hDA6y4FL2BPt3qpbcQIS+dW85LA==}
 
@@ -2311,10 +2326,30 @@ packages:
   '@matrixai/logger@4.0.3':
     resolution: {integrity: sha512-cu7e82iwN32H+K8HxsrvrWEYSEj7+RP/iVFhJ4RuacC8/BSOLFOYxry3EchVjrx4FP5G7QP1HnKYXAGpZN/46w==}
 
+  '@matrixai/quic-darwin-arm64@2.0.9':
+    resolution: {integrity: sha512-PLJvRXmeTJ2OLPnnDP8GBbXjGns2ltouZOcZqJB60DTIR+ijH6LAflvCw+0JT6a6jByD3gjRqSUIGsPbK7OMWg==}
+    cpu: [arm64]
+    os: [darwin]
+
+  '@matrixai/quic-darwin-universal@2.0.9':
+    resolution: {integrity: sha512-WjhxEoHIrIVpxBrIJH1Iy9jXDJygniXZxqGKTJd5+VrBttPn7ab9Ywe2SEly6DTH+rk8UlhTQpSgqz1Z+v5eww==}
+    cpu: [x64, arm64]
+    os: [darwin]
+
+  '@matrixai/quic-darwin-x64@2.0.9':
+    resolution: {integrity: sha512-J/RAWtbz7UMcaUTsgbbvBeXSwfZpq+DMkhfXhsqECgUwBAAsDW5UyZlemD/5mgYhYyFiwcaybOkttj11bKqyOg==}
+    cpu: [x64]
+    os: [darwin]
+
   '@matrixai/quic-linux-x64@2.0.9':
     resolution: {integrity: sha512-2m2mBp2c+qdlh3mBbHT7iHqLGPksFJGxxKWcJRJXiHUnyeh9M5gMXia2bWc7VXty0n6eGZak4txD8CPaeINDRQ==}
     cpu: [x64]
     os: [linux]
+
+  '@matrixai/quic-win32-x64@2.0.9':
+    resolution: {integrity: sha512-VNdEh74Db/pX2BByuYaZ/3haGCejrAfDmVe+7OD/FKlHyIJkicKWjhNaeTDK2Nh2laaRF54MDZV+1FqO6TGePg==}
+    cpu: [x64]
+    os: [win32]
 
   '@matrixai/quic@2.0.9':
     resolution: {integrity: sha512-3Ld/RTZsqOVTggOYalt0U9yCmoseY9IfzUM+QOSU5+nxCs23ds4ol7dmbXon9NcGXsuePs6UkVFsNwwL7x9ZlQ==}
@@ -4757,6 +4792,10 @@ packages:
     resolution: {integrity: sha512-Ba8qCsNXxvfnGJyExbqwstn5IFwq8XC2HkzWmJasttDy0B+wDPhZ6CfwcSpSUcgjChic8VBPQG0yumFhofT0rQ==}
     hasBin: true
 
+  jsep@1.6.0:
+    resolution: {integrity: sha512-Y8Tr54CX7B5YGAwo7/n8eumidEX3Opx98RyyQVnlHqUaZcPA8uUzL2v1rshr9ypW9Q6hNjfJtg3sL+8kaNE7TA==}
+    engines: {node: '>= 20.16.0'}
+
   jsesc@3.1.0:
     resolution: {integrity: sha512-/sM3dO2FOzXjKQhJuo0Q173wf2KOo8t4I8vHy6lF9poUp7bKT0/NHE8fPX23PwfhnykfqnC2xRxOnVw5XuGIaA==}
     engines: {node: '>=6'}
@@ -6925,6 +6964,8 @@ snapshots:
 
   '@bufbuild/protobuf@2.17.0': {}
 
+  '@cfworker/json-schema@5.2.1': {}
+
   '@changesets/apply-release-plan@7.1.1':
     dependencies:
       '@changesets/config': 3.1.4
@@ -7668,7 +7709,19 @@ snapshots:
 
   '@matrixai/logger@4.0.3': {}
 
+  '@matrixai/quic-darwin-arm64@2.0.9':
+    optional: true
+
+  '@matrixai/quic-darwin-universal@2.0.9':
+    optional: true
+
+  '@matrixai/quic-darwin-x64@2.0.9':
+    optional: true
+
   '@matrixai/quic-linux-x64@2.0.9':
+    optional: true
+
+  '@matrixai/quic-win32-x64@2.0.9':
     optional: true
 
   '@matrixai/quic@2.0.9':
@@ -7684,7 +7737,11 @@ snapshots:
       '@matrixai/timer': 2.1.1
       ip-num: 1.6.2
     optionalDependencies:
+      '@matrixai/quic-darwin-arm64': 2.0.9
+      '@matrixai/quic-darwin-universal': 2.0.9
+      '@matrixai/quic-darwin-x64': 2.0.9
       '@matrixai/quic-linux-x64': 2.0.9
+      '@matrixai/quic-win32-x64': 2.0.9
 
   '@matrixai/resources@2.0.1': {}
 
@@ -10133,6 +10190,8 @@ snapshots:
   js-yaml@4.3.3:
     dependencies:
       argparse: 2.0.1
+
+  jsep@1.6.0: {}
 
   jsesc@3.1.0: {}
 

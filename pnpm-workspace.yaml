@@ -8,6 +8,7 @@ packages:
 catalog:
   "@aws-sdk/client-s3": 3.1200.0
   "@bufbuild/protobuf": 2.17.0
+  "@cfworker/json-schema": 5.2.1
   "@exodus/bytes": 1.16.0
   "@grpc/grpc-js": 1.14.7
   "@jest/globals": 30.5.2
@@ -27,6 +28,7 @@ catalog:
   ioredis: 6.0.0
   jest: 30.5.2
   jose: 6.3.2
+  jsep: 1.6.0
   level: 10.0.0
   lru-cache: 11.6.10
   memory-level: 3.1.0
