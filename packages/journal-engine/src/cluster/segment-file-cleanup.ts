@@ -164,9 +164,10 @@ export class SegmentFileCleanup {
     await disk.files.remove(filesOfSegment(segmentFileName(key)));
   }
 
-  #forget(key: SegmentName, { store }: JournalDisk): void {
+  #forget(key: SegmentName, { store, files }: JournalDisk): void {
     const copy = store.find(key);
     if (!copy) return;
+    if (copy.segment.writtenBytes < copy.segment.bytes) files.removedSegments++; // it may be only in the WAL
     copy.segment.discard();
     this.#deps.indexes.forget(copy.segment);
     store.forget(key);

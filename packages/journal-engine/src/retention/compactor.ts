@@ -91,6 +91,12 @@ export class Compactor {
     await running;
   }
 
+  /** Like exclusively(), but waits for the work that is running. */
+  async inTurn(log: ShardLog, work: () => Promise<void>): Promise<void> {
+    while (this.#running.has(log.uid)) await Promise.allSettled([this.#running.get(log.uid)]);
+    await this.exclusively(log, work);
+  }
+
   isCompacting({ uid }: ShardLog): boolean {
     return this.#running.has(uid);
   }

@@ -13,6 +13,7 @@ import { getHeapStatistics } from 'node:v8';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BatchCursor } from '../batch/batch-decoder.js';
+import { encodeRecord, recordBytes } from '../batch/batch-encoder.js';
 import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
 import { writeSidecar } from '../disk/segment-flusher.js';
@@ -47,6 +48,8 @@ export interface MergeInput {
   readonly isUnneeded?: (offset: number) => boolean;
   /** Segments without a needed record, which are not read. */
   readonly skipped?: readonly Segment[];
+  /** Selects kept records whose payload, key and tags are replaced with this payload. */
+  readonly standIn?: { readonly payload: Uint8Array; readonly replaces: (offset: number) => boolean };
 }
 
 interface Survey {
@@ -84,7 +87,7 @@ export class SegmentMerger {
     await output.begin(producers);
     for (const segment of segments.filter((one) => one === last || !skipped.includes(one)))
       for await (const { header, batch } of this.#batchesOf(segment))
-        if (header.kind === 'records') await output.add(header, liveRecords(header, batch, isKept));
+        if (header.kind === 'records') await output.add(header, liveRecords(header, batch, isKept, input.standIn));
     await output.finish();
     await files.syncAll();
     await files.move(tempFileName(merged.fileName), merged.fileName);
@@ -142,16 +145,32 @@ function recordFilter({ isUnneeded, expiredBeforeMs }: MergeInput, { superseded,
     !superseded.has(position++) && !(isTombstone && timestampMs < expiredBeforeMs);
 }
 
-function liveRecords({ timestampMs }: BatchHeader, batch: Buffer, isKept: RecordFilter): LiveRecords {
+function liveRecords(
+  { timestampMs, baseOffset }: BatchHeader,
+  batch: Buffer,
+  isKept: RecordFilter,
+  standIn: MergeInput['standIn'],
+): LiveRecords {
   const records: Buffer[] = [];
   let hasTombstone = false;
   for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
     if (!isKept(cursor, timestampMs)) continue;
+    if (standIn?.replaces(cursor.offset)) {
+      records.push(encodedRecord(standIn.payload, cursor.offset - baseOffset));
+      continue;
+    }
     const { view, isTombstone } = cursor;
     records.push(batch.subarray(view.start, view.end));
     hasTombstone ||= isTombstone;
   }
   return { records, hasTombstone };
+}
+
+function encodedRecord({ buffer, byteOffset, length }: Uint8Array, delta: number): Buffer {
+  const record = { payload: Buffer.from(buffer, byteOffset, length) };
+  const encoded = Buffer.allocUnsafe(recordBytes([record]));
+  encodeRecord(encoded, record, { at: 0, delta });
+  return encoded;
 }
 
 /** Writes batches to the temporary file of a new segment. */

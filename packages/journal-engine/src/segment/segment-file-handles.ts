@@ -81,7 +81,7 @@ export class DirectoryFiles implements SegmentFiles {
   /** The first sync failure. All later syncs fail with it. */
   #failure: { readonly cause: unknown } | undefined;
   #isClosed = false;
-  /** Grows whenever a file with records is deleted. */
+  /** Grows whenever a file with records is deleted, or records that were still to be written to one. */
   removedSegments = 0;
 
   private constructor(disk: Disk, directory: string, options: DirectoryFilesOptions) {

@@ -369,6 +369,8 @@ export class Segment {
   }
 }
 
+export const sizeOf = (segments: readonly Segment[]): number => segments.reduce((sum, { bytes }) => sum + bytes, 0);
+
 const FILE_NAME = /^(\d{10})-(\d{10})-(\d{4,10})\.(log|idx|lbl)$/;
 
 /** `<shardUid>-<epoch>-<generation>.log` */

@@ -52,6 +52,8 @@ export interface DescribeResponse {
   denseOffsets: boolean;
   relaxedShards: boolean;
   manyWriters: boolean;
+  /** Absent if the node's version lacks CheckErasure and Erase. */
+  erasure?: boolean | undefined;
 }
 
 export interface ClaimRequest {
@@ -338,6 +340,54 @@ export interface ReclaimRequest {
 export interface ReclaimResponse {
 }
 
+export interface CheckErasureRequest {
+  /** Shards that this node writes. */
+  shards: string[];
+}
+
+export interface CheckErasureResponse {
+  refusals: ErasureRefusal[];
+  shards: ErasableShard[];
+  delayedNodes: DelayedNode[];
+}
+
+export interface ErasureRefusal {
+  /** backend, tiered-storage, no-space or no-quorum. */
+  kind: string;
+  shard: string;
+  neededBytes: number;
+  freeBytes: number;
+}
+
+export interface ErasableShard {
+  shard: string;
+  /** The most that an erasure rewrites. */
+  bytes: number;
+  /** The end offsets of the closed segments. */
+  fileEnds: number[];
+}
+
+/** A node that keeps the files of erased records for now. */
+export interface DelayedNode {
+  node: number;
+  /** down, disk-full or disk-failed. */
+  reason: string;
+}
+
+export interface EraseRequest {
+  shard: string;
+  /** As in ReclaimRequest. Empty for a compacted shard, which is merged by key. */
+  bounds: number[];
+  /** The segments that overlap this range are rewritten if their files may hold more than the readable records. */
+  from: number;
+  to: number;
+  /** The payload that replaces an erased record. */
+  standIn: Buffer;
+}
+
+export interface EraseResponse {
+}
+
 function createBaseDescribeRequest(): DescribeRequest {
   return {};
 }
@@ -383,6 +433,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     denseOffsets: false,
     relaxedShards: false,
     manyWriters: false,
+    erasure: undefined,
   };
 }
 
@@ -411,6 +462,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.manyWriters !== false) {
       writer.uint32(64).bool(message.manyWriters);
+    }
+    if (message.erasure !== undefined) {
+      writer.uint32(72).bool(message.erasure);
     }
     return writer;
   },
@@ -490,6 +544,14 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.manyWriters = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.erasure = reader.bool();
             continue;
           }
         }
@@ -3195,6 +3257,477 @@ export const ReclaimResponse: MessageFns<ReclaimResponse> = {
   },
 };
 
+function createBaseCheckErasureRequest(): CheckErasureRequest {
+  return { shards: [] };
+}
+
+export const CheckErasureRequest: MessageFns<CheckErasureRequest> = {
+  encode(message: CheckErasureRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.shards) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckErasureRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckErasureRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shards.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCheckErasureResponse(): CheckErasureResponse {
+  return { refusals: [], shards: [], delayedNodes: [] };
+}
+
+export const CheckErasureResponse: MessageFns<CheckErasureResponse> = {
+  encode(message: CheckErasureResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.refusals) {
+      ErasureRefusal.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.shards) {
+      ErasableShard.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.delayedNodes) {
+      DelayedNode.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckErasureResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckErasureResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.refusals.push(ErasureRefusal.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.shards.push(ErasableShard.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.delayedNodes.push(DelayedNode.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseErasureRefusal(): ErasureRefusal {
+  return { kind: "", shard: "", neededBytes: 0, freeBytes: 0 };
+}
+
+export const ErasureRefusal: MessageFns<ErasureRefusal> = {
+  encode(message: ErasureRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.shard !== "") {
+      writer.uint32(18).string(message.shard);
+    }
+    if (message.neededBytes !== 0) {
+      writer.uint32(24).uint64(message.neededBytes);
+    }
+    if (message.freeBytes !== 0) {
+      writer.uint32(32).uint64(message.freeBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ErasureRefusal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseErasureRefusal();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.neededBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.freeBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseErasableShard(): ErasableShard {
+  return { shard: "", bytes: 0, fileEnds: [] };
+}
+
+export const ErasableShard: MessageFns<ErasableShard> = {
+  encode(message: ErasableShard, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== "") {
+      writer.uint32(10).string(message.shard);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.fileEnds.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.fileEnds) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ErasableShard {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseErasableShard();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.fileEnds.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.fileEnds.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDelayedNode(): DelayedNode {
+  return { node: 0, reason: "" };
+}
+
+export const DelayedNode: MessageFns<DelayedNode> = {
+  encode(message: DelayedNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== 0) {
+      writer.uint32(8).uint64(message.node);
+    }
+    if (message.reason !== "") {
+      writer.uint32(18).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DelayedNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDelayedNode();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.node = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEraseRequest(): EraseRequest {
+  return { shard: "", bounds: [], from: 0, to: 0, standIn: Buffer.alloc(0) };
+}
+
+export const EraseRequest: MessageFns<EraseRequest> = {
+  encode(message: EraseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== "") {
+      writer.uint32(10).string(message.shard);
+    }
+    if (message.bounds.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.bounds) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.from !== 0) {
+      writer.uint32(24).uint64(message.from);
+    }
+    if (message.to !== 0) {
+      writer.uint32(32).uint64(message.to);
+    }
+    if (message.standIn.length !== 0) {
+      writer.uint32(42).bytes(message.standIn);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EraseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEraseRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.bounds.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.bounds.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.from = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.to = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.standIn = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEraseResponse(): EraseResponse {
+  return {};
+}
+
+export const EraseResponse: MessageFns<EraseResponse> = {
+  encode(_: EraseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EraseResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEraseResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 export type JournalServiceService = typeof JournalServiceService;
 export const JournalServiceService = {
   /** Returns the journal's capabilities. */
@@ -3386,6 +3919,27 @@ export const JournalServiceService = {
     responseSerialize: (value: ReclaimResponse): Buffer => Buffer.from(ReclaimResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReclaimResponse => ReclaimResponse.decode(value),
   },
+  /** Tells whether Erase can succeed. Changes nothing. */
+  checkErasure: {
+    path: "/robustmq.journal.v1.JournalService/CheckErasure" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CheckErasureRequest): Buffer => Buffer.from(CheckErasureRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CheckErasureRequest => CheckErasureRequest.decode(value),
+    responseSerialize: (value: CheckErasureResponse): Buffer =>
+      Buffer.from(CheckErasureResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CheckErasureResponse => CheckErasureResponse.decode(value),
+  },
+  /** Replaces records with a stand-in, and deletes the files that held them. */
+  erase: {
+    path: "/robustmq.journal.v1.JournalService/Erase" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: EraseRequest): Buffer => Buffer.from(EraseRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): EraseRequest => EraseRequest.decode(value),
+    responseSerialize: (value: EraseResponse): Buffer => Buffer.from(EraseResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): EraseResponse => EraseResponse.decode(value),
+  },
 } as const;
 
 export interface JournalServiceServer extends UntypedServiceImplementation {
@@ -3424,6 +3978,10 @@ export interface JournalServiceServer extends UntypedServiceImplementation {
   describeSpace: handleUnaryCall<DescribeSpaceRequest, DescribeSpaceResponse>;
   /** Deletes unneeded records in the middle of a shard, where that frees enough space. */
   reclaim: handleUnaryCall<ReclaimRequest, ReclaimResponse>;
+  /** Tells whether Erase can succeed. Changes nothing. */
+  checkErasure: handleUnaryCall<CheckErasureRequest, CheckErasureResponse>;
+  /** Replaces records with a stand-in, and deletes the files that held them. */
+  erase: handleUnaryCall<EraseRequest, EraseResponse>;
 }
 
 export interface JournalServiceClient extends Client {
@@ -3676,6 +4234,38 @@ export interface JournalServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReclaimResponse) => void,
+  ): ClientUnaryCall;
+  /** Tells whether Erase can succeed. Changes nothing. */
+  checkErasure(
+    request: CheckErasureRequest,
+    callback: (error: ServiceError | null, response: CheckErasureResponse) => void,
+  ): ClientUnaryCall;
+  checkErasure(
+    request: CheckErasureRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CheckErasureResponse) => void,
+  ): ClientUnaryCall;
+  checkErasure(
+    request: CheckErasureRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CheckErasureResponse) => void,
+  ): ClientUnaryCall;
+  /** Replaces records with a stand-in, and deletes the files that held them. */
+  erase(
+    request: EraseRequest,
+    callback: (error: ServiceError | null, response: EraseResponse) => void,
+  ): ClientUnaryCall;
+  erase(
+    request: EraseRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: EraseResponse) => void,
+  ): ClientUnaryCall;
+  erase(
+    request: EraseRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: EraseResponse) => void,
   ): ClientUnaryCall;
 }
 
