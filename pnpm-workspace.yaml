@@ -42,6 +42,7 @@ catalog:
   reflect-metadata: 0.2.2
   s3rver: 3.7.1
   smol-toml: 1.9.1
+  sparkplug-payload: 1.0.3
   typescript: 7.0.2
   ws: 8.23.4
   yargs: 18.2.1

@@ -20,6 +20,7 @@ const OWNERS = [
   { out: 'packages/journal-engine/src/gen', protos: ['proto/robustmq/journal'] },
   { out: 'packages/mqtt-broker/src/gen', protos: ['proto/robustmq/broker'] },
   { out: 'packages/node-runtime/src/gen', protos: ['proto/grpc/health', 'proto/robustmq/node'] },
+  { out: 'packages/bridges/src/gen', protos: ['proto/sparkplug'] },
 ];
 
 const OPTIONS = [
