@@ -1,5 +1,13 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { ApplicationMessage, Broker, ConsumeOptions, StreamMessage } from '@robustmq/mqtt-broker';
+import type {
+  ApplicationMessage,
+  Broker,
+  ConsumeOptions,
+  ReceivedRequest,
+  Reply,
+  RequestOptions,
+  StreamMessage,
+} from '@robustmq/mqtt-broker';
 
 export interface ClusterHealth {
   /** Whether a load balancer should send clients to this node. */
@@ -72,6 +80,16 @@ export interface ClusterBroker
    * Errors: those of Broker.consume().
    */
   consume(topicFilter: string, options?: ConsumeOptions): AsyncGenerator<StreamMessage, void, void>;
+  /**
+   * Publishes a request, and resolves with its first reply. It does not wait for a rejoin. Errors: UNAVAILABLE,
+   * OUTCOME_UNKNOWN, CLOSED, and those of Broker.request().
+   */
+  request(message: ApplicationMessage, options?: RequestOptions): Promise<Reply>;
+  /**
+   * Replies to a request. It does not wait for a rejoin. A failure is logged, and never causes an unhandled rejection.
+   * Errors: UNAVAILABLE, OUTCOME_UNKNOWN, CLOSED, and those of Broker.reply().
+   */
+  reply(request: ReceivedRequest, payload: string | Uint8Array): Promise<void>;
   /** Runs the node's health checks, and probes its peers. Never rejects. */
   health(): Promise<ClusterHealth>;
   /** Returns the node's metrics in the Prometheus text format. Errors: CLOSED. */

@@ -113,6 +113,8 @@ function handleOf(broker: RejoiningBroker, lifecycle: Lifecycle): ClusterBroker 
     subscribe: (...args) => broker.subscribe(...args),
     consume: (...args) => broker.consume(...args),
     work: (...args) => (node() ? broker.workers.start(...args) : Promise.reject(closedError())),
+    request: (...args) => broker.request(...args),
+    reply: (...args) => broker.reply(...args),
     attachWebSocket: (...args) => broker.attachWebSocket(...args),
     acceptStream: (...args) => broker.latest.acceptStream(...args),
     reconfigure: (changes) => broker.reconfigure(changes),

@@ -68,6 +68,25 @@ it('rejects a publish in flight at the eviction', async () => {
   await expect(published).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
 });
 
+it('ends a request at the eviction, refuses requests and replies until the rejoin, and then serves them', async () => {
+  const seen: string[] = [];
+  broker.subscribe('t', (request) => {
+    seen.push(`${request.payload}`);
+    if (`${request.payload}` !== 'unanswered') void broker.reply(request, `${request.payload} done`);
+  });
+  const unanswered = broker.request(message('unanswered')).catch((error: unknown) => error);
+  expect(`${(await broker.request(message('before'))).payload}`).toBe('before done');
+  await evict();
+  expect(await unanswered).toMatchObject({ code: 'OUTCOME_UNKNOWN', next: 'unknown' });
+  await expect(broker.request(message('during'))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  await expect(broker.reply({ properties: { responseTopic: 't' } }, 'during')).rejects.toMatchObject({
+    code: 'UNAVAILABLE',
+  });
+  await join();
+  expect(`${(await broker.request(message('after'))).payload}`).toBe('after done');
+  expect(seen).toEqual(['unanswered', 'before', 'after']);
+});
+
 it('bounds the number of waiting calls and their time', async () => {
   await evict();
   const [first] = Array.from({ length: 10_000 }, () => broker.publish(message('1')));

@@ -5,6 +5,7 @@ import type {
   AttachOptions,
   BrokerOptions,
   ConsumeOptions,
+  Reply,
   StreamMessage,
   WebServer,
 } from '@robustmq/mqtt-broker';
@@ -116,6 +117,24 @@ export class RejoiningBroker {
   async #publishCopy(message: ApplicationMessage): Promise<void> {
     const copy = checkedMessage(message, WIRE_LIMITS);
     await this.call((broker) => broker.publish(copy));
+  }
+
+  request(...args: Parameters<RunningBroker['request']>): Promise<Reply> {
+    return this.#callNow((broker) => broker.request(...args));
+  }
+
+  reply(...args: Parameters<RunningBroker['reply']>): Promise<void> {
+    const replied = this.#callNow((broker) => broker.reply(...args));
+    replied.catch((error: unknown) => this.#failures.log({ error: errorMessage(error) }, 'reply() failed'));
+    return replied;
+  }
+
+  /** A rejoin can take longer than a requester waits. */
+  #callNow<Result>(work: (broker: RunningBroker) => Promise<Result>): Promise<Result> {
+    if (this.#serving !== undefined || this.#closed.aborted) return this.call(work);
+    return Promise.reject(
+      new ClusterError('UNAVAILABLE', 'this node is rejoining its cluster: health() gives the reason'),
+    );
   }
 
   subscribe(...args: Parameters<RunningBroker['subscribe']>): () => void {

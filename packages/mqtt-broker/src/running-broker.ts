@@ -15,10 +15,12 @@ import type { AccessDifferences } from './access/peer-access.js';
 import { type BrokerAedes, hostedAedes } from './api/aedes/broker-aedes.js';
 import { checkClient } from './api/in-process/broker-arguments.js';
 import type { InProcessPubSub } from './api/in-process/in-process-pubsub.js';
+import { type InProcessRequests, inProcessRequests } from './api/in-process/in-process-requests.js';
 import { registerClusterMetrics } from './api/metrics/cluster-metrics.js';
 import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './api/metrics/metrics.js';
 import { registerShareGroupMetrics } from './api/metrics/share-group-metrics.js';
 import type { ResolvedBrokerOptions } from './api/options/options.js';
+import type { ReceivedRequest, Reply, RequestOptions } from './api/requests/request-types.js';
 import type { BrokerNumbers } from './api/sys/broker-stats.js';
 import { BROKER_VERSION } from './api/sys/broker-version.js';
 import { SysTopics } from './api/sys/sys-topics.js';
@@ -100,6 +102,7 @@ export class RunningBroker implements Broker {
   readonly access: AccessQueries;
   readonly settings: RuntimeSettings;
   readonly #workers: WorkerSet;
+  readonly #requests: InProcessRequests;
   #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: Engine;
   readonly #pubSub: InProcessPubSub;
@@ -163,6 +166,7 @@ export class RunningBroker implements Broker {
     engine.admin.shareGroups.enforceConsumers(() => void this.recheckPermissions());
     this.workerHost = new WorkerHost(engine.admin.shareGroups, engine.workerRegistry);
     this.#workers = new WorkerSet({ clock, logger, withHost: (act) => act(this.workerHost) });
+    this.#requests = inProcessRequests(deps.pubSub, { clock, logger, checkAccess: (one) => this.checkAccess(one) });
     const numbers: BrokerNumbers = {
       counters,
       flushScheduler,
@@ -426,6 +430,14 @@ export class RunningBroker implements Broker {
     return this.#workers.start(queue, topicFilter, handler, options);
   }
 
+  request(message: ApplicationMessage, options?: RequestOptions): Promise<Reply> {
+    return this.#requests.requester.request(message, options);
+  }
+
+  reply(request: ReceivedRequest, payload: string | Uint8Array): Promise<void> {
+    return this.#requests.responder.reply(request, payload);
+  }
+
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     let begin = (): void => {};
@@ -472,6 +484,7 @@ export class RunningBroker implements Broker {
     for (const forget of this.#forgetSignals) forget();
     this.#sys.close();
     const workersClosed = this.#workers.close()?.then(() => this.workerHost.close()) ?? this.workerHost.close();
+    const requestsClosed = Promise.resolve(workersClosed).then(() => this.#requests.requester.close());
     for (const reader of connections.readers) reader.close();
     const listeners = this.#listeners.close();
     const emptied = connections.emptied();
@@ -483,7 +496,7 @@ export class RunningBroker implements Broker {
     await this.#engine.disconnectForShutdown(() => connections.disconnectAll(untilMs), untilMs);
     if (connections.all.size > 0) await emptied;
     connections.sockets.close();
-    await Promise.all([...listeners, workersClosed]);
+    await Promise.all([...listeners, requestsClosed]);
     if (this.#aedes !== undefined) await this.#aedes.onBrokerClosed();
     connections.onClosed();
   }

@@ -96,8 +96,14 @@ function callsOf(broker: Broker): Call[] {
     const next = broker.consume(topicFilter, options).next();
     return Promise.race([next, new Promise((resolve) => setImmediate(resolve))]); // `latest` waits for a message
   };
+  broker.subscribe('echo', (request) => broker.reply(request, request.payload));
   return [
     method(broker, 'publish', { message }, ['contentType']),
+    method(broker, 'request', {
+      message: { topicName: 'echo', payload: 'p' },
+      options: { timeoutMs: 9000, replyTo: 'r' },
+    }),
+    method(broker, 'reply', { request: { properties: { responseTopic: 'r' } }, payload: 'p' }, ['properties']),
     method(broker, 'subscribe', { topicFilter: 't', listener: () => {}, from: 'this broker' }),
     method({ consume }, 'consume', { topicFilter: 'log/#', options: reading }),
     method({ consume }, 'consume', { topicFilter: 'log/#', options: { from: { position: 0 } } }),

@@ -1,6 +1,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { LoggerOption } from '@robustmq/stdx/logger';
 import type { ApplicationMessage } from '../../protocol/application-message.js';
+import type { ReceivedRequest, Reply, RequestOptions } from '../requests/request-types.js';
 import type { QueueWorker, WorkContext, WorkHandler, WorkOptions } from '../workers/worker-types.js';
 
 export interface ConnectOptions {
@@ -40,10 +41,21 @@ export interface Client extends AsyncDisposable {
    */
   publish(message: ApplicationMessage): Promise<void>;
   /**
+   * Publishes a request with a response topic, and resolves with its first reply. The request is never sent again, and
+   * expires with its timeout. An error has `next: 'unknown'` if the request may have run. Errors: REQUEST_TIMEOUT,
+   * INVALID_ARGUMENT, and those of publish() except RATE_EXCEEDED.
+   */
+  request(message: ApplicationMessage, options?: RequestOptions): Promise<Reply>;
+  /**
+   * Publishes the payload at QoS 1 to the response topic of a job, with its Correlation Data. The access rules of this
+   * client apply. Errors: INVALID_ARGUMENT if the job has no response topic, and those of publish().
+   */
+  reply(request: ReceivedRequest, payload: string | Uint8Array): Promise<void>;
+  /**
    * Like close(), but gives the handlers `timeoutMs` instead of their `closeTimeoutMs`, and rejects the pending publishes
    * after that time. Errors: INVALID_ARGUMENT.
    */
   close(options: { readonly timeoutMs?: number | undefined }): Promise<void>;
-  /** Closes the workers, waits for the pending publishes, and disconnects. Never rejects. */
+  /** Closes the workers, rejects the pending requests, waits for the pending publishes, and disconnects. Never rejects. */
   close(): Promise<void>;
 }

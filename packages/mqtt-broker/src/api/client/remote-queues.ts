@@ -25,10 +25,8 @@ import type { Rejection } from '../../sessions/delivery/delivery-interfaces.js';
 import type { JobRunner } from '../workers/job-runner.js';
 import type { Membership, QueueHost, QueueName } from '../workers/worker.js';
 import type { RenewalEvents } from './renew-login.js';
-import { refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
+import { PING_SECONDS, refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
 
-/** The ping interval. An unreachable broker is noticed within 1.5 intervals. */
-const PING_SECONDS = 12;
 /** The warning for a renewed token that expires no later than the old one. */
 const TOKEN_NOT_RENEWED =
   "the renewal of a worker's token has gained no time, and its expiry aborts the running jobs: let the password function fetch a new token a minute before the cached one expires";

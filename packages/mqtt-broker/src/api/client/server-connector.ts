@@ -46,6 +46,8 @@ export interface Opened {
 
 /** The server disconnects after 1.5 times this, which is therefore how long a handler may block the event loop. */
 export const KEEP_ALIVE_SECONDS = 60;
+/** The ping interval of a connection that waits for messages. An unreachable broker is noticed within 1.5 intervals. */
+export const PING_SECONDS = 12;
 /** How long the `password` or `tls` function may take. */
 const CREDENTIALS_MS_MAX = 30_000;
 const PEM_OPTIONS = ['ca', 'cert', 'key'] as const;
