@@ -3,6 +3,7 @@ import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robust
 export const BRIDGE_ERRORS = {
   INVALID_ROUTE: { next: 'never', when: 'a route in `in` or `out` is invalid' },
   INVALID_COLUMN: { next: 'never', when: 'a template in `columns` is invalid' },
+  INVALID_PAYLOAD_RULE: { next: 'never', when: '`when`, `changed`, `schema` or `decode` is invalid' },
   UNREACHED: {
     next: 'later',
     when: 'the target of a bridge is unreachable, closed the connection, or reported a temporary failure',

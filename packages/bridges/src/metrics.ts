@@ -28,13 +28,23 @@ export function registerBridgeMetrics(
   );
   counter('bridge_sent_total', 'Messages that the target has acknowledged.', ({ stats }) => stats.sent);
   counter(
+    'bridge_skipped_total',
+    'Messages that were not sent because of when, changed or decode. They are no loss.',
+    ({ stats }) => stats.skipped,
+  );
+  counter(
+    'bridge_changed_resets_total',
+    'How often changed has forgotten all values because it had too many. Each time, unchanged values are sent again.',
+    ({ stats }) => stats.changeResets,
+  );
+  counter(
     'bridge_repeated_total',
     'Messages that were resent after a reconnect or a temporary failure.',
     ({ stats }) => stats.repeated,
   );
   counter(
     'bridge_duplicates_total',
-    'Messages that PostgreSQL already had under their id, and that were skipped.',
+    'Rows that PostgreSQL already had under their id, and that were skipped.',
     ({ stats }) => stats.duplicates,
   );
   counter(
@@ -44,7 +54,7 @@ export function registerBridgeMetrics(
   );
   counter(
     'bridge_refused_total',
-    'Messages that were rejected by either side and stored as dead letters under $refused/.',
+    'Messages that were rejected by either side, or for their payload, and stored as dead letters under $refused/.',
     ({ stats }) => stats.refused,
   );
   metrics.counter(

@@ -27,6 +27,8 @@ import { PoisonDetector } from './mqtt/poison-messages.js';
 import { QoS0Budget } from './mqtt/qos0-budget.js';
 import { RetainedAttempts } from './mqtt/retained-attempts.js';
 import { type RetainedHistory, rewindRetainedSync } from './mqtt/retained-sync.js';
+import { PayloadRules, type PayloadSettings } from './payloads/payload-rules.js';
+import { PayloadStep } from './payloads/payload-step.js';
 import { DeadLetterSpace } from './queue/dead-letter-space.js';
 import { DeadLetterTally } from './queue/dead-letter-tally.js';
 import { clientIdOf } from './queue/local-session.js';
@@ -49,7 +51,7 @@ import { DeadLetterResender } from './queue/resend-dead-letters.js';
 import { SinkSession } from './sinks/sink-session.js';
 
 /** The `bridges.NAME` settings, as loaded by node-runtime. */
-export interface BridgeSettings extends SinkSettings {
+export interface BridgeSettings extends SinkSettings, PayloadSettings {
   readonly out: readonly string[];
   readonly in: readonly string[];
   readonly alpn?: string | undefined;
@@ -82,8 +84,11 @@ export interface StartBridgesDeps extends QueueDeps {
   readonly createSink?: typeof createSink;
 }
 
-/** Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
-export function checkBridge(settings: BridgeSettings): void {
+/**
+ * `streams` has the filters of the configured streams, if the caller knows them. Errors: INVALID_ROUTE, INVALID_URL,
+ * INVALID_COLUMN, INVALID_PAYLOAD_RULE.
+ */
+export function checkBridge(settings: BridgeSettings, streams?: readonly string[]): void {
   const shared = TopicRoutes.of(settings.out).filters.find((filter) => unshared(filter) !== filter);
   if (shared !== undefined)
     throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is allowed only in "in" routes; remove it from "out"`);
@@ -97,6 +102,7 @@ export function checkBridge(settings: BridgeSettings): void {
   const hasTls = settings.url.some((url) => ['mqtts:', 'wss:'].includes(new URL(url).protocol));
   if (settings.server_name !== undefined && settings.url.length > 0 && !hasTls)
     throw new BridgeError('INVALID_URL', 'server_name requires an mqtts or wss URL');
+  PayloadRules.of(settings)?.checkUse(settings, { isMqtt: isBroker && settings.url.length > 0, streams });
   if (isBroker) return;
   const mqttSettings = {
     clean_session: settings.clean_session === true,
@@ -190,7 +196,7 @@ function queueOptionsOf(name: string, { url, out, table, columns }: QueueSetting
   return { name, out, target: hash32(JSON.stringify([url, table, columns])), isIdentified: !url.every(isBrokerUrl) };
 }
 
-/** Starts the bridges, which connect in the background. Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
+/** Starts the bridges, which connect in the background. Errors: those of checkBridge(). */
 export function startBridges(all: Readonly<Record<string, BridgeSettings>>, deps: StartBridgesDeps): Bridge[] {
   for (const settings of Object.values(all)) checkBridge(settings);
   return Object.entries(all).map(([name, settings]) => startBridge(name, settings, deps));
@@ -281,6 +287,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages);
   const deadLetterSpace = new DeadLetterSpace({ clock, streams: (filter) => broker.admin.streams.list(filter) });
   const startedAtMs = clock.wallTime();
+  const rules = PayloadRules.of(settings);
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
@@ -337,11 +344,14 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         records: deps.records,
         stats: bridge.stats,
         isDraining,
+        qos0,
+        // What it remembers belongs to one connection. Otherwise a change that is sent again would equal itself.
+        step: rules && new PayloadStep(rules, () => bridge.stats.changeResets++),
       };
       if (urls.every(isBrokerUrl))
         return await MqttSession.open(
           reading,
-          { ...session, onWarning, diagnosis, qos0, sentValues, prng, dial: deps.dial ?? dial },
+          { ...session, onWarning, diagnosis, sentValues, prng, dial: deps.dial ?? dial },
           signal,
         );
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock, startedAtMs });

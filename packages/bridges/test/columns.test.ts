@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { ColumnMapping, columnWarnings, RowConversionError } from '../src/postgres/column-mapping.js';
+import { PayloadError } from '../src/payloads/message-fields.js';
+import { ColumnMapping, columnWarnings } from '../src/postgres/column-mapping.js';
 import { sinkMessage } from './sink-message.js';
 
 const valueIn = (payload: string, path: string) =>
@@ -67,7 +68,7 @@ it('a NUL byte within the text is named', () => {
 });
 
 it('a payload that is nested too deeply is rejected', () => {
-  expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(RowConversionError);
+  expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(PayloadError);
 });
 
 it.each([

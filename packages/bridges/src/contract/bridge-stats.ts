@@ -13,7 +13,11 @@ export interface BridgeStats {
   duplicates: number;
   /** Messages that the local broker has accepted from the remote broker. */
   received: number;
-  /** Messages that the target or the local broker rejected. They are stored under `$refused/`. */
+  /** Messages that `when`, `changed` or `decode` has left out. */
+  skipped: number;
+  /** How often `changed` has forgotten all values, because it had too many. */
+  changeResets: number;
+  /** Messages that the bridge, the target or the local broker rejected. They are stored under `$refused/`. */
   refused: number;
   /** Messages dropped because they were older than `max_age`. */
   tooOld: number;
@@ -30,6 +34,8 @@ export const newBridgeStats = (): BridgeStats => ({
   repeated: 0,
   duplicates: 0,
   received: 0,
+  skipped: 0,
+  changeResets: 0,
   refused: 0,
   tooOld: 0,
   expired: 0,

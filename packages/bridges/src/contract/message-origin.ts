@@ -43,6 +43,17 @@ export function parseOrigin(text: string): Origin | undefined {
   return match === null ? undefined : { text, atMs: Number.parseInt(match[2] ?? '', 36), isUnique: Boolean(match[1]) };
 }
 
+/** Returns where and when the first site stored a message, whether or not its topic is trusted. */
+export function originPositionOf(
+  properties: Properties | undefined,
+): { readonly log: string; readonly offset: number; readonly atMs: number } | undefined {
+  const text = properties?.userProperties?.findLast(isOriginProperty)?.[1];
+  const origin = text === undefined ? undefined : parseOrigin(text);
+  if (!origin?.isUnique) return undefined;
+  const [log = '', offsetAndTime = ''] = origin.text.split('.');
+  return { log, offset: Number.parseInt(offsetAndTime, 36), atMs: origin.atMs };
+}
+
 export const isOriginProperty = (property: readonly [string, string]): boolean => property[0] === BRIDGE_ORIGIN;
 
 /** Decides which origins a bridge uses, and remembers the topics on which it has ignored one. */

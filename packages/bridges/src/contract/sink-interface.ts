@@ -7,6 +7,21 @@ import type { TransferAllowance } from '@robustmq/stdx/internal/transfer-time';
 import type { Reason } from './reason.js';
 import type { ReadStream, ReplayPosition } from './stream-reader-interface.js';
 
+/** The forms of a payload, or of one decoded metric. A getter throws if the payload does not have that form. */
+export interface Content {
+  readonly bytes: Buffer;
+  readonly text: string;
+  /** The result of JSON.parse(), which rounds long numbers. */
+  readonly json: unknown;
+  /** Returns the JSON text of the part that `find` selects, with all digits of its numbers; undefined if it is missing. */
+  exactTextAt(find: (json: unknown) => unknown): string | undefined;
+}
+
+export interface Metric extends Content {
+  /** Its position in the message, before any condition. */
+  readonly index: number;
+}
+
 export interface SinkMessage {
   /** Stays the same when this bridge or a trusted site resends the message, or its producer does so with a key. */
   readonly id: string;
@@ -34,6 +49,13 @@ export interface SinkMessage {
   readonly storedAtMs?: number | undefined;
   /** Whether the message may have been sent to the target before. */
   readonly isRepeated?: boolean;
+  /** The metrics to write instead of the payload; see Sink.takesMetrics. */
+  readonly metrics?: readonly Metric[] | undefined;
+  /**
+   * Why the bridge has refused the payload. Only a sink with checkpoints gets such a message. It must reject it as
+   * invalid, so that no checkpoint passes it before it is a dead letter.
+   */
+  readonly refusal?: Reason | undefined;
 }
 
 /** The time that a target gets with a message, in ISO 8601. */
@@ -102,6 +124,8 @@ export interface Sink {
    * Other targets get a new id, because they may remember their rejection of the old one.
    */
   readonly keepsIds?: boolean;
+  /** Whether a decoded message has `metrics`. Otherwise its payload is their JSON array. */
+  readonly takesMetrics?: boolean;
   /** Whether a graceful restart must remember what the target has accepted behind an unacknowledged message. */
   readonly keepsAcknowledgements?: boolean;
   /**
@@ -134,6 +158,11 @@ export interface Sink {
     since?: number,
     replay?: ReplayPosition,
   ): Promise<number | undefined>;
+  /**
+   * Moves the checkpoints past messages that the bridge has skipped. The target has all earlier messages. A sink with
+   * checkpoints needs this, because each session would otherwise read everything since the last row.
+   */
+  pass?(skipped: readonly SinkMessage[], signal: AbortSignal): Promise<void>;
   /** Drops deferred messages that will not be passed again. A sink needs this if it buffers them. */
   forget?(messages: readonly SinkMessage[]): void;
   /** Called periodically while there is nothing to write. An exception ends the session. */

@@ -10,10 +10,13 @@ import type { Reason } from '../contract/reason.js';
 import { BridgeError } from '../errors.js';
 import type { IdKey, TargetTable } from './target-table.js';
 
+/** The row of a message, or the rows of its metrics, which are accepted or rejected together. */
 export interface Row {
   /** The index of the message in the batch. */
   readonly index: number;
+  /** `count` objects, separated by commas. */
   readonly json: string;
+  readonly count: number;
 }
 
 interface Timing {
@@ -108,9 +111,10 @@ export class RowInserter {
     const statement = this.#table.insert(this.#skippingKeys);
     const outcome = await this.#attempt(statement, rows);
     if (typeof outcome === 'number') {
-      const skipped = this.#skippingKeys.length === 0 ? 0 : rows.length - outcome;
+      const total = rows.reduce((sum, { count }) => sum + count, 0);
+      const skipped = this.#skippingKeys.length === 0 ? 0 : total - outcome;
       this.duplicates += skipped;
-      if (skipped < rows.length) this.lastInserted = Math.max(this.lastInserted, rows.at(-1)?.index ?? -1);
+      if (skipped < total) this.lastInserted = Math.max(this.lastInserted, rows.at(-1)?.index ?? -1);
       return;
     }
     const error = outcome;
@@ -129,7 +133,7 @@ export class RowInserter {
       const half = Math.ceil(rows.length / 2);
       await this.insert(rows.slice(0, half));
       await this.insert(rows.slice(half));
-    } else if (isRepeat(error, keys)) this.duplicates++;
+    } else if (isRepeat(error, keys)) this.duplicates += first.count;
     else {
       const reason = await this.#describe(error);
       this.rejected.set(first.index, { reason: isInvalid ? { ...reason, isInvalid } : reason, isAboutRow });

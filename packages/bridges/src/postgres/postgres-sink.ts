@@ -1,4 +1,4 @@
-// The PostgreSQL and TimescaleDB sink. Each message becomes a row, and each batch is one transaction.
+// The PostgreSQL and TimescaleDB sink. Each message becomes a row, or one for each metric. Each batch is one transaction.
 //
 //   - Stream messages are written exactly once, because the transaction also stores a checkpoint. If the stored
 //     checkpoint is not the one that this sink last saw, the session ends. The next session resumes from the stored
@@ -35,8 +35,9 @@ import {
 import type { ReadStream, ReplayPosition } from '../contract/stream-reader-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
+import { PayloadError } from '../payloads/message-fields.js';
 import { CheckpointTable } from './checkpoint-table.js';
-import { ColumnMapping, RowConversionError } from './column-mapping.js';
+import { ColumnMapping } from './column-mapping.js';
 import { connectionOptions, createSocket } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
 import { checkSampleValues } from './sample-values.js';
@@ -85,6 +86,7 @@ interface Progress {
 
 export class PostgresSink implements Sink {
   readonly batchMax: number = BATCH;
+  readonly takesMetrics = true;
   readonly #options: PostgresOptions;
   readonly #clock: Clock;
   readonly #connect: () => Promise<Client>;
@@ -146,10 +148,8 @@ export class PostgresSink implements Sink {
     { signal, allowance, storeRejected, mayCommit, onDuplicates }: SinkWork,
   ): Promise<Deferrals> {
     return await this.#withClient(signal, async (client) => {
-      const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
       const { rows, unreadable } = this.#rowsOf(batch, await this.#table.columnTypes(client));
-      await client.query(`${begin(client)} ${this.#checkpoints.lock(client, filters)}`);
-      if (filters.size > 0) await this.#verify(client, filters);
+      await this.#begin(client, batch);
       const isNew = (index: number) => !this.#has(at(batch, index));
       // `pg` prefers the timeout in the URL.
       const usualMs = Number(new URL(this.#options.url).searchParams.get('query_timeout')) || QUERY_TIMEOUT_MS;
@@ -168,6 +168,14 @@ export class PostgresSink implements Sink {
         onDuplicates?.(inserter.duplicates);
       }
       return new Map(batch.slice(end).map((_, after) => [end + after, { ...reason, cause: 'inconclusive' }]));
+    });
+  }
+
+  /** Errors: UNREACHED. */
+  async pass(skipped: readonly SinkMessage[], signal: AbortSignal): Promise<void> {
+    await this.#withClient(signal, async (client) => {
+      await this.#begin(client, skipped);
+      await this.#commit(client, skipped);
     });
   }
 
@@ -208,6 +216,12 @@ export class PostgresSink implements Sink {
     await client?.end();
   }
 
+  async #begin(client: Client, batch: readonly SinkMessage[]): Promise<void> {
+    const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
+    await client.query(`${begin(client)} ${this.#checkpoints.lock(client, filters)}`);
+    if (filters.size > 0) await this.#verify(client, filters);
+  }
+
   /** Waits for the local broker, without letting the open transaction count as idle. */
   async #keepingOpen(client: Client, storing: Promise<void>): Promise<void> {
     while ((await waitAtMost(this.#clock, KEEP_OPEN_MS, storing)) === 'late') await client.query('SELECT');
@@ -217,10 +231,15 @@ export class PostgresSink implements Sink {
     const rows: Row[] = [];
     const unreadable = new Map<number, Reason>();
     for (const [index, message] of batch.entries()) {
+      if (message.refusal !== undefined) {
+        unreadable.set(index, { ...message.refusal, isInvalid: true });
+        continue;
+      }
       try {
-        rows.push({ index, json: this.#columns.rowOf(message, types) });
+        const all = this.#columns.rowsOf(message, types);
+        rows.push({ index, json: all.join(','), count: all.length });
       } catch (error) {
-        if (!(error instanceof RowConversionError)) throw error;
+        if (!(error instanceof PayloadError)) throw error;
         unreadable.set(index, { why: error.message, isInvalid: true });
       }
     }

@@ -6,7 +6,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Client, DatabaseError } from 'pg';
 import type { SinkMessage } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
-import { ColumnMapping, isSuppliedByBridge, RowConversionError } from './column-mapping.js';
+import { PayloadError } from '../payloads/message-fields.js';
+import { ColumnMapping, isSuppliedByBridge } from './column-mapping.js';
 import type { TargetTable } from './target-table.js';
 
 /** The two forms of an id (sinks/message-id.ts): the shortest one of a log position, and a digest. */
@@ -26,7 +27,7 @@ export async function checkSampleValues(
       const rows = SAMPLE_IDS.map((id) => mapping.rowOf(sampleOf(id, clock), types.slice(index)));
       await client.query(table.convert, [`[${rows.join(',')}]`]);
     } catch (cause) {
-      if (!(cause instanceof RowConversionError) && (cause as DatabaseError).severity !== 'ERROR') throw cause;
+      if (!(cause instanceof PayloadError) && (cause as DatabaseError).severity !== 'ERROR') throw cause;
       throw new BridgeError(
         'INVALID_COLUMN',
         `the column ${name} cannot take ${JSON.stringify(template)}, so messages would become dead letters: ${errorMessage(cause)}. Change its template or its type; \${id} needs text`,

@@ -4,6 +4,8 @@
 //     the year 170101.
 //   - It ignores the zone of a value if the column has none. Such a column gets every instant in UTC.
 
+import { STRING_OR_NUMBER } from '../payloads/message-fields.js';
+
 /** Type OIDs. PostgreSQL reports a domain as its base type. */
 const DATE = 1082;
 const WITH_ZONE = 1184;
@@ -14,7 +16,6 @@ const ELEMENT_TYPES: ReadonlyMap<number, number> = new Map([
   [1185, WITH_ZONE],
 ]);
 
-export const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const NUMBER = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?$/;
 /** Seconds, milliseconds, microseconds or nanoseconds. From 2001 to 2286, the number of digits shows the unit. */
 const UNIX_TIME = /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d*))?$/;

@@ -141,6 +141,23 @@ const bridge = z.strictObject({
       'The local topic filters on which a message keeps the id and the time that another RobustMQ site has given it, such as ["plant1/#"]. "-plant1/notes/#" excludes topics. Let only the bridges of those sites publish there. See docs/plants.md.',
     defaultText: 'none',
   }),
+  when: setting(text(), {
+    description: `The condition that an outbound message must meet, such as '\${json.celsius} > 80'. Other messages are skipped. See docs/payloads.md.`,
+    defaultText: 'none; all messages are sent',
+  }),
+  changed: setting(text(), {
+    description: `An expression such as '\${json.state}'. An outbound message is skipped if its value is the same as for the previous message of its topic, or of its metric with decode.`,
+    defaultText: 'none; unchanged values are sent too',
+  }),
+  schema: setting(z.record(z.string().min(1, 'must not be empty'), z.string()).optional(), {
+    description: `The text of a JSON Schema for each local topic filter, such as { "uns/+/press" = '{"required":["celsius"]}' }. An outbound message that violates one becomes a dead letter.`,
+    defaultText: 'none',
+  }),
+  decode: setting(z.enum(['sparkplug']).optional(), {
+    description:
+      'PostgreSQL, webhooks and Kafka: the format of the payloads. With sparkplug, the target gets their metrics. See docs/payloads.md.',
+    defaultText: 'none; payloads are sent unchanged',
+  }),
   batch: setting(
     z.int().min(1).max(1000).prefault(1),
     'Webhooks: the number of messages per request. With 1 the body is the payload; otherwise it is a JSON array.',

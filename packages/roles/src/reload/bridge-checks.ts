@@ -12,9 +12,10 @@ import { hasBridges } from '../settings/options/queues-and-streams.js';
 export async function checkBridges(config: Config, withheld?: ReadonlyMap<string, string>): Promise<void> {
   if (!hasBridges(config)) return;
   const { checkBridge } = await import('@robustmq/bridges');
+  const streams = Object.values(config.streams).map(({ filter }) => filter);
   for (const [name, settings] of Object.entries(config.bridges)) {
     try {
-      checkBridge(withheld?.has(name) ? { ...settings, url: [] } : settings);
+      checkBridge(withheld?.has(name) ? { ...settings, url: [] } : settings, streams);
     } catch (error) {
       throw new RuntimeError('CONFIG_INVALID', `bridges.${name}: ${errorMessage(error)}`, { cause: error });
     }

@@ -1,0 +1,39 @@
+// Limits the payloads that conditions and schemas read, because parsing blocks all clients of the node.
+
+import { MiB } from '@robustmq/stdx/byte-size';
+import { PayloadContent, PayloadError } from './message-fields.js';
+
+export const PAYLOAD_BYTES_MAX: number = 4 * MiB;
+export const DEPTH_MAX = 128;
+
+const [QUOTE, BACKSLASH, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('"\\[]{}');
+
+export class BoundedContent extends PayloadContent {
+  override get bytes(): Buffer {
+    const payload = super.bytes;
+    if (payload.length <= PAYLOAD_BYTES_MAX) return payload;
+    throw new PayloadError(
+      `the payload is larger than the ${PAYLOAD_BYTES_MAX / MiB} MiB that a condition or a schema reads: send its topic through another bridge`,
+    );
+  }
+
+  protected override parse(text: string): unknown {
+    const json = super.parse(text);
+    if (text.length <= 2 * DEPTH_MAX || !isTooDeep(this.bytes)) return json;
+    throw new PayloadError(`the payload is nested more than ${DEPTH_MAX} levels deep`);
+  }
+}
+
+function isTooDeep(json: Buffer): boolean {
+  let depth = 0;
+  let isInString = false;
+  for (let index = 0; index < json.length && depth <= DEPTH_MAX; index++) {
+    const byte = json[index];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (byte === BACKSLASH) index++;
+    else if (isInString) continue;
+    else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) depth++;
+    else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth--;
+  }
+  return depth > DEPTH_MAX;
+}
