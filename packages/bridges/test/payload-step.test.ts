@@ -137,21 +137,32 @@ describe('the checkpoint of PostgreSQL', () => {
     expect(await bridge.postgres().resumeOffset('t/#')).toBe(3);
   });
 
-  it('passes neither a refused message before its dead letter is stored, nor the skipped ones behind it', async () => {
-    await using bridge = await start('PostgreSQL', { when: '${json} > 80' });
-    const { two } = bridge;
-    await bridge.publish('90');
-    const full = { name: 'refused', state: 'active', retentionBytes: 1, logStart: 0, logEnd: 1, messages: 1, bytes: 1 };
-    const { list } = two.edge.running.admin.streams;
-    Object.assign(two.edge.running.admin.streams, { list: async () => [full] });
-    await bridge.publish('text', '1', '91', '2');
-    await two.advance(20_000);
-    expect(await bridge.postgres().resumeOffset('t/#')).toBe(1);
-    Object.assign(two.edge.running.admin.streams, { list });
-    await two.advance(120_000);
-    expect(bridge.delivered()).toEqual(['90', '91']);
-    expect(bridge.deadLetters()).toEqual([['text', 'the payload is not valid JSON']]);
-  });
+  it.each([[['1']], [['1', '91', '2']]])(
+    'passes no refused message before it is a dead letter, nor %j',
+    async (later) => {
+      await using bridge = await start('PostgreSQL', { when: '${json} > 80' });
+      const { two } = bridge;
+      await bridge.publish('90');
+      const full = {
+        name: 'refused',
+        state: 'active',
+        retentionBytes: 1,
+        logStart: 0,
+        logEnd: 1,
+        messages: 1,
+        bytes: 1,
+      };
+      const { list } = two.edge.running.admin.streams;
+      Object.assign(two.edge.running.admin.streams, { list: async () => [full] });
+      await bridge.publish('text', ...later);
+      await two.advance(20_000);
+      expect(await bridge.postgres().resumeOffset('t/#')).toBe(1);
+      Object.assign(two.edge.running.admin.streams, { list });
+      await two.advance(120_000);
+      expect(bridge.delivered()).toEqual(['90', ...later.filter((one) => one === '91')]);
+      expect(bridge.deadLetters()).toEqual([['text', 'the payload is not valid JSON']]);
+    },
+  );
 });
 
 describe.each<Kind>(['webhook', 'PostgreSQL'])('Sparkplug for %s', (kind) => {
