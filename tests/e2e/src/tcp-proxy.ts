@@ -10,8 +10,9 @@ import { freePort } from './server-process.js';
  *   - `refused`: connections are closed, and new ones are refused.
  *   - `silent`: no bytes pass, as with an unplugged cable.
  *   - `one-way`: bytes reach the target, and its responses wait.
+ *   - `downstream`: bytes come from the target, and those to it wait.
  */
-export type WireState = 'open' | 'refused' | 'silent' | 'one-way';
+export type WireState = 'open' | 'refused' | 'silent' | 'one-way' | 'downstream';
 
 interface Pair {
   readonly near: Socket;
@@ -87,6 +88,6 @@ export class TcpProxy {
 
 function pass({ near, far }: Pair, state: Exclude<WireState, 'refused'>): void {
   for (const socket of [near, far]) socket.unpipe().pause();
-  if (state !== 'silent') near.pipe(far);
-  if (state === 'open') far.pipe(near);
+  if (state === 'open' || state === 'one-way') near.pipe(far);
+  if (state === 'open' || state === 'downstream') far.pipe(near);
 }

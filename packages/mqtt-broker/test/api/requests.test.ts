@@ -213,7 +213,7 @@ describe('the embedded broker', () => {
     await start({ auth: { acl: { rules: ['allow all user=backend #'] } } });
     const { message } = await to('replies/1').catch((thrown) => thrown);
     const [, rule = ''] = /"(allow .*)"/.exec(message) ?? [];
-    await test.broker.reconfigure({ rules: [rule] });
+    await test.broker.reconfigure({ rules: [rule], limits: {} });
     await to('replies/1');
     await expect(to('commands/1')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' });
     await expect(test.connect({ clientId: '$bridge/worker/reply' })).rejects.toThrow('refused');
