@@ -140,7 +140,8 @@ function asBoolean(operand: Compiled): Evaluate<boolean> {
 }
 
 function logic(operator: '&&' | '||', left: Compiled, right: Compiled): Evaluate<boolean> {
-  const [first, second] = [asBoolean(left), asBoolean(right)];
+  const first = asBoolean(left);
+  const second = asBoolean(right);
   return operator === '&&'
     ? (content, envelope) => first(content, envelope) && second(content, envelope)
     : (content, envelope) => first(content, envelope) || second(content, envelope);
@@ -164,7 +165,9 @@ function compare(operator: Comparison, left: Compiled, right: Compiled): Evaluat
     const { read } = left.type === 'null' ? right : left;
     return (content, envelope) => ((read(content, envelope) ?? null) === null) === (operator === '==');
   }
-  const [readLeft, readRight, holds] = [required(left), required(right), COMPARE[operator]];
+  const readLeft = required(left);
+  const readRight = required(right);
+  const holds = COMPARE[operator];
   return (content, envelope) => {
     const a = readLeft(content, envelope);
     const b = readRight(content, envelope);

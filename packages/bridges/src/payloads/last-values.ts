@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 
 export const VALUES_MAX = 100_000;
-/** Longer texts are kept as digests, which have 16 characters. V8 copies a shorter part of a string instead of keeping the whole. */
+/** Longer texts are kept as digests of 16 characters. V8 would keep the whole string from which such a text is cut. */
 const KEPT_LENGTH_MAX = 12;
 
 const compact = (text: string): string =>
@@ -21,7 +21,9 @@ export class LastValues {
 
   /** Stores a value, and returns whether it differs from the last one. */
   update(group: string, name: string, value: string): boolean {
-    const [groupKey, key, digest] = [compact(group), compact(name), compact(value)];
+    const groupKey = compact(group);
+    const key = compact(name);
+    const digest = compact(value);
     const last = this.#groups.get(groupKey)?.get(key);
     if (last === digest) return false;
     if (last === undefined && ++this.#size > VALUES_MAX) {

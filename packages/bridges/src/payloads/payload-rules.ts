@@ -6,7 +6,7 @@ import { BridgeError } from '../errors.js';
 import { compileCondition, compileValue, type Evaluate } from './expression.js';
 import { ExpressionError } from './expression-parser.js';
 import { PayloadSchema, SchemaError } from './payload-schema.js';
-import { CERTIFICATES_PREFIX } from './sparkplug-metrics.js';
+import { CERTIFICATES_PREFIX } from './sparkplug-reader.js';
 
 export interface PayloadSettings {
   readonly out: readonly string[];

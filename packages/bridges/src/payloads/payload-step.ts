@@ -11,7 +11,7 @@ import { BoundedContent } from './bounded-content.js';
 import { LastValues } from './last-values.js';
 import { PayloadError } from './message-fields.js';
 import type { PayloadRules } from './payload-rules.js';
-import { ownerOf, SparkplugMetrics } from './sparkplug-metrics.js';
+import { ownerOf, SparkplugReader } from './sparkplug-reader.js';
 
 export type StepMessage = Pick<
   SinkMessage,
@@ -38,7 +38,7 @@ export const isInQueueOrder = (packet: PublishPacket): boolean => !packet.dup &&
 
 export class PayloadStep {
   /** Set if the bridge decodes. It needs the certificates before the first message. */
-  readonly sparkplug: SparkplugMetrics | undefined;
+  readonly sparkplug: SparkplugReader | undefined;
   readonly #rules: PayloadRules;
   readonly #last: LastValues | undefined;
 
@@ -46,7 +46,7 @@ export class PayloadStep {
   constructor(rules: PayloadRules, onReset: () => void) {
     this.#rules = rules;
     this.#last = rules.changed && new LastValues(onReset);
-    this.sparkplug = rules.isDecoded ? new SparkplugMetrics(rules.filters) : undefined;
+    this.sparkplug = rules.isDecoded ? new SparkplugReader(rules.filters) : undefined;
   }
 
   /** A message that is out of order counts as a change, and so does the next one of its topic. */
@@ -85,7 +85,7 @@ export class PayloadStep {
     return this.#passes(content, message, TOPICS, isInOrder ? message.source : undefined) ? SEND : SKIP;
   }
 
-  #judgeMetrics(message: StepMessage, isInOrder: boolean, sparkplug: SparkplugMetrics): Verdict {
+  #judgeMetrics(message: StepMessage, isInOrder: boolean, sparkplug: SparkplugReader): Verdict {
     const decoded = sparkplug.decode(message, isInOrder);
     if (decoded === undefined) return SKIP;
     const owner = this.#last === undefined ? '' : ownerOf(message.source);

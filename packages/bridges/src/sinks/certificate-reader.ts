@@ -6,7 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { BridgeError } from '../errors.js';
-import { CERTIFICATES_PREFIX, type Certificate, type SparkplugMetrics } from '../payloads/sparkplug-metrics.js';
+import { CERTIFICATES_PREFIX, type Certificate, type SparkplugReader } from '../payloads/sparkplug-reader.js';
 import type { LocalBroker } from '../queue/local-session.js';
 
 export interface CertificateReaderDeps {
@@ -19,7 +19,7 @@ const ALL = `${CERTIFICATES_PREFIX}#`;
 
 /** Returns the position of the last certificate. Errors: UNREACHED. */
 export async function readCertificates(
-  sparkplug: SparkplugMetrics,
+  sparkplug: SparkplugReader,
   { broker, clock, signal }: CertificateReaderDeps,
 ): Promise<number | undefined> {
   const slice = new SharedTimeSlice(clock);
@@ -48,7 +48,7 @@ export async function readCertificates(
  * or expiry may take a birth out of its flow of messages. Errors: UNREACHED.
  */
 export async function followCertificates(
-  sparkplug: SparkplugMetrics,
+  sparkplug: SparkplugReader,
   deps: CertificateReaderDeps & { readonly onError: (why: BridgeError) => void },
 ): Promise<void> {
   const { broker, clock, signal, onError } = deps;

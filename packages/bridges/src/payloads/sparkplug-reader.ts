@@ -55,7 +55,7 @@ class MetricContent implements Metric {
   }
 }
 
-export class SparkplugMetrics {
+export class SparkplugReader {
   readonly #decoder = new SparkplugDecoder();
   readonly #filters: readonly string[];
 
