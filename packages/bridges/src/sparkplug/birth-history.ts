@@ -1,12 +1,15 @@
 // Keeps the births of all edge nodes and devices within a bound of memory. Births with equal tables share one.
 
+import { at } from '@robustmq/stdx/at';
+import { type Birth, isBefore, type Moment } from './birth.js';
+import type { BirthList } from './birth-list.js';
 import type { BirthTable } from './birth-table.js';
-import { type Birth, BirthTimeline, isBefore, type Moment } from './birth-timeline.js';
+import { BirthTimeline } from './birth-timeline.js';
 import type { SparkplugTopic } from './sparkplug-topic.js';
 
-/** Measured on V8. A birth includes its digest and an origin. */
+/** Measured on V8. A birth includes an origin. A timeline includes the first birth of each source, so that always fits. */
 const BIRTH_BYTES = 320;
-const TIMELINE_BYTES = 320;
+const TIMELINE_BYTES = 512 + 2 * BIRTH_BYTES;
 
 /** What did not fit into the bound. */
 export interface BirthExcess {
@@ -23,8 +26,8 @@ export class BirthHistory {
   readonly #bytesMax: number;
   readonly #timelines = new Map<string, BirthTimeline>();
   readonly #tables = new Map<string, { readonly table: BirthTable; users: number }>();
-  /** A timeline for each birth that was added to it, from `#oldest` on. */
-  #additions: BirthTimeline[] = [];
+  /** The list of each birth that a later one has replaced, in that order, from `#oldest` on. */
+  #replaced: BirthList[] = [];
   #oldest = 0;
   #bytes = 0;
   #flowPlace = 0;
@@ -47,16 +50,17 @@ export class BirthHistory {
       earliestMs: moment.atMs,
       sentAtMs: moment.sentAtMs,
       origin: moment.origin,
-      digest: table === 'unreadable' ? undefined : table.digest,
       table,
       flowPlace: source === 'flow' ? this.#flowPlace++ : undefined,
     };
-    if (!(source === 'flow' ? timeline.addFromFlow(birth, this.#release) : timeline.addCertificate(birth))) return;
-    const ownBytes = BIRTH_BYTES + (known === undefined ? TIMELINE_BYTES + 4 * topic.owner.length : 0);
+    const list = source === 'flow' ? timeline.flow : timeline.certificates;
+    const hasReplaced = list.last !== undefined;
+    if (!list.add(birth)) return;
+    const ownBytes = known === undefined ? TIMELINE_BYTES + 4 * topic.owner.length : hasReplaced ? BIRTH_BYTES : 0;
     this.#bytes += ownBytes;
     if (table !== 'unreadable') birth.table = this.#share(table);
     if (known === undefined) this.#timelines.set(topic.owner, timeline);
-    else this.#additions.push(timeline);
+    if (hasReplaced) this.#replaced.push(list);
     this.#forgetUntilFits();
     if (this.#bytes <= this.#bytesMax) return;
     // The birth stays without its table, so that an earlier one is not mistaken for it.
@@ -73,6 +77,7 @@ export class BirthHistory {
     if (births === undefined) return this.#dropped > 0 ? 'excess' : 'no birth';
     const nodeTimeline = topic.device === null ? undefined : this.#timelines.get(topic.nodeOwner);
     const [node] = nodeTimeline?.candidatesFor(message, flowSinceMs) ?? [];
+    // An NBIRTH ends the births of its devices.
     if (node !== undefined && births.length > 0) {
       births = births.filter((birth) => birth === undefined || !isBefore(birth, node));
       if (births.length === 0) return 'ended';
@@ -87,10 +92,13 @@ export class BirthHistory {
   }
 
   #forgetUntilFits(): void {
-    while (this.#bytes > this.#bytesMax && this.#oldest < this.#additions.length)
-      if (this.#additions[this.#oldest++]?.forgetOldest(this.#release)) this.#forgotten++;
-    if (this.#oldest * 2 <= this.#additions.length) return;
-    this.#additions = this.#additions.slice(this.#oldest);
+    while (this.#bytes > this.#bytesMax && this.#oldest < this.#replaced.length) {
+      this.#releaseTable(at(this.#replaced, this.#oldest++).forgetOldest());
+      this.#bytes -= BIRTH_BYTES;
+      this.#forgotten++;
+    }
+    if (this.#oldest * 2 <= this.#replaced.length) return;
+    this.#replaced = this.#replaced.slice(this.#oldest);
     this.#oldest = 0;
   }
 
@@ -102,11 +110,6 @@ export class BirthHistory {
     }
     return shared.table;
   }
-
-  readonly #release = (birth: Birth): void => {
-    this.#bytes -= BIRTH_BYTES;
-    this.#releaseTable(birth);
-  };
 
   #releaseTable(birth: Birth): void {
     const shared = typeof birth.table === 'string' ? undefined : this.#tables.get(birth.table.digest);

@@ -18,7 +18,6 @@ const TIME_MS_MIN = -62_135_596_800_000;
 const TIME_MS_MAX = 253_402_300_799_999;
 /** A double holds these exactly, so one division or multiplication by them is rounded correctly. */
 const POWERS_OF_TEN = Array.from({ length: 23 }, (_, exponent) => Number(`1e${exponent}`));
-const NORMAL_FLOAT_MIN = 2 ** -126;
 
 export const isoTimeOf = (ms: number): string | undefined =>
   ms >= TIME_MS_MIN && ms <= TIME_MS_MAX ? new Date(ms).toISOString() : undefined;
@@ -34,8 +33,8 @@ const dateTimeOf = (ms: number | bigint): Scalar => isoTimeOf(Number(ms)) ?? ms;
 function shortestFloat(value: number): number | string {
   if (value === 0 || !Number.isFinite(value)) return finiteOrText(value);
   const exponent = Math.floor(Math.log10(Math.abs(value)));
-  // A normal float keeps any six digits, so rounding to six also finds the shorter numbers.
-  for (let digits = Math.abs(value) < NORMAL_FLOAT_MIN ? 1 : 6; digits <= 9; digits++) {
+  // A float keeps any six digits down to 1e-44, so rounding to those also finds the shorter numbers.
+  for (let digits = Math.max(1, Math.min(6, exponent + 45)); digits <= 9; digits++) {
     const decimals = digits - 1 - exponent;
     const scale = POWERS_OF_TEN[Math.abs(decimals)];
     let rounded: number;

@@ -111,18 +111,15 @@ export class MetricReader {
     for (const table of tables) {
       const found = table.find(metric, parent);
       if (found === 'ambiguous') throw new MetricRefusal(`has ${key} that its birth uses twice: correct the edge node`);
-      if (found === undefined || (agreed !== undefined && !isSameDefinition(agreed, found))) {
-        agreed = undefined;
-        break;
-      }
+      // A birth that lacks the metric is not the one that the edge node used.
+      if (found === undefined) continue;
+      if (agreed !== undefined && !isSameDefinition(agreed, found))
+        throw new MetricRefusal(
+          `has ${key} that a rebirth has changed, and may be from before or after it: if this repeats, correct the edge node's clock and request a rebirth`,
+        );
       agreed = found;
     }
-    if (agreed === undefined)
-      throw new MetricRefusal(
-        tables.length > 1
-          ? `has ${key} that a rebirth has changed, and may be from before or after it: if this repeats, correct the edge node's clock and request a rebirth`
-          : `has ${key} that its birth does not define: ${REBIRTH}`,
-      );
+    if (agreed === undefined) throw new MetricRefusal(`has ${key} that its birth does not define: ${REBIRTH}`);
     if (datatype && datatype !== agreed.datatype)
       throw new MetricRefusal(`has another data type than in its birth: correct the edge node, or ${REBIRTH}`);
     return agreed;

@@ -1,9 +1,10 @@
 // Decodes Sparkplug B messages into flat metrics. docs/reference/sparkplug-metrics.md states the rules.
 
 import type { Payload } from '../gen/sparkplug/v1/payload.js';
+import type { Moment, OriginPosition } from './birth.js';
 import { type BirthExcess, BirthHistory } from './birth-history.js';
 import { BirthTable } from './birth-table.js';
-import { CERTIFICATE_LAG_MS, type Moment, type OriginPosition } from './birth-timeline.js';
+import { CERTIFICATE_LAG_MS } from './birth-timeline.js';
 import { BIRTHS_BYTES_MAX, Budget, Refusal } from './bounds.js';
 import { MetricRefusal } from './data-types.js';
 import { MetricReader } from './metric-reader.js';

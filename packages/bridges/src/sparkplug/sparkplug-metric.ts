@@ -38,6 +38,8 @@ export interface SparkplugMetric {
 export const METRIC_FRAME_BYTES = 192;
 
 const ESCAPED_OR_WIDE = /[^ !#-[\]-~]/;
+/** Escapes can make a text six times as long, so it is measured in slices. */
+const SLICE_LENGTH = 16_384;
 
 /** Like JSON.stringify() for metrics, arrays of them and their fields, but writes a bigint with all its digits. */
 export function sparkplugJson(value: MetricValue | SparkplugMetric | readonly SparkplugMetric[]): string {
@@ -53,7 +55,10 @@ const isPlainMetric = (value: object): boolean =>
 
 /** Returns the length of a value's JSON in UTF-8, or a little more. */
 export function jsonBytesOf(value: Scalar): number {
-  if (typeof value === 'string')
-    return ESCAPED_OR_WIDE.test(value) ? Buffer.byteLength(JSON.stringify(value)) : value.length + 2;
-  return typeof value === 'number' || typeof value === 'bigint' ? 25 : 5;
+  if (typeof value !== 'string') return typeof value === 'number' || typeof value === 'bigint' ? 25 : 5;
+  if (!ESCAPED_OR_WIDE.test(value)) return value.length + 2;
+  let bytes = 0;
+  for (let start = 0; start < value.length; start += SLICE_LENGTH)
+    bytes += Buffer.byteLength(JSON.stringify(value.slice(start, start + SLICE_LENGTH)));
+  return bytes;
 }
