@@ -136,6 +136,16 @@ describe('after a restart', () => {
     expect(lastName(decoderWith(births), data(25))).toBe('b');
   });
 
+  it("a later reboot that resets the edge node's clock raises no doubt", () => {
+    expect(lastName(decoderWith([birth('a', 10_000), birth('b', 20_000, { sentAtMs: 5 })]), data(15_000))).toBe('a');
+  });
+
+  it('a dead letter from beyond the flow does not get the birth that the flow has reached', () => {
+    const births = [birth('a', 10_000, { sentAtMs: 6 }), birth('b', 20_000, { sentAtMs: 5 })];
+    const resent = data(25_000, { sentAtMs: 5005, outOfOrder: true });
+    expect(lastName(decoderWith(births), at(births, 0), resent)).toMatch(AMBIGUOUS);
+  });
+
   it('ignores a repeated and a deleted certificate', () => {
     const device = birth('d', 20_001, { topic: DBIRTH });
     const deletion = birth('', 30_000, { payload: Buffer.alloc(0) });
@@ -164,6 +174,17 @@ describe("behind a plant's link", () => {
     expect(lastName(decoderWith([a, b]), b, data(9, { sentAtMs: 2 }))).toMatch(AMBIGUOUS);
   });
 
+  it('a repeated birth does not replace a later one', () => {
+    const births = [birth('a', 5, from(1)), birth('b', 5, from(3)), birth('a', 9, from(1))];
+    expect(lastName(decoderWith(births), data(9, from(4)))).toBe('b');
+  });
+
+  it("without origins, a repeated NBIRTH in the message's millisecond does not end the device's birth", () => {
+    const first = [birth('n', 1), birth('a', 2, { topic: DBIRTH }), birth('b', 3, { topic: DBIRTH })];
+    const repeats = first.slice(0, 2).map((one) => ({ ...one, publishedAtMs: 9 }));
+    expect(lastName(decoderWith([...first, ...repeats]), data(9, { topic: DDATA, sentAtMs: 4 }))).toMatch(AMBIGUOUS);
+  });
+
   it('a restored disk may use lower offsets', () => {
     const births = [birth('a', 10, from(1)), birth('b', 20, from(90)), birth('c', 30, from(5, 200))];
     expect(lastName(decoderWith([]), ...births, data(40, from(6, 201)))).toBe('c');
@@ -187,6 +208,12 @@ describe('the bound on memory', () => {
     expect(lastName(decoder, data(10_001))).toMatch(NO_BIRTH);
     expect(births.map((one) => lastName(decoder, one, data(one.publishedAtMs + 1)))).toEqual(names(100));
     expect(decoder.excess.dropped).toBe(0);
+  });
+
+  it('does not use an older certificate in the place of a forgotten birth', () => {
+    const births = names(100).map((name, n) => birth(name, 10_000 * (n + 1)));
+    const resent = data(20_001, { outOfOrder: true });
+    expect(lastName(decoderWith(births.slice(0, 1), 20_000), ...births, resent)).toMatch(NO_BIRTH);
   });
 
   it('reports a birth that does not fit, and does not use the one before it', () => {

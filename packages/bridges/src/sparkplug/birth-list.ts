@@ -98,9 +98,9 @@ export class BirthList {
     return this.#births[index]?.sentAtMs ?? Number.NaN;
   }
 
-  /** The edge node's clock counts only if it has not been set back since the previous birth, as by a reboot. */
+  /** The edge node's clock counts only if it has advanced since the previous birth, unlike after a reboot or a repeat. */
   #isSentBefore(index: number, message: Moment): boolean {
-    return this.#sentAt(index) < message.sentAtMs && !(this.#sentAt(index) < this.#sentAt(index - 1));
+    return this.#sentAt(index) < message.sentAtMs && !(this.#sentAt(index) <= this.#sentAt(index - 1));
   }
 
   /** Searches back from `from`. A timestamp that precedes all births, such as 0, tells nothing. */
