@@ -30,6 +30,7 @@
 //   35 namedAssignment                                     share-group-frames.ts
 //   36 transfers   JSON                                    transfer-frames.ts
 //   40 compaction  JSON                                    operations/compaction/round-frames.ts
+//   41 erasure     JSON                                    operations/erasure/step-frames.ts
 //
 // Frames of type 16 and above are numbered. The sequence number is implicit: both sides count these frames, starting at
 // 1 (frame-resend-buffer.ts).
@@ -76,6 +77,7 @@ export const FrameType = {
   namedAssignment: 35,
   transfers: 36,
   compaction: 40,
+  erasure: 41,
 } as const;
 
 /** Frames of this type and above are numbered. */

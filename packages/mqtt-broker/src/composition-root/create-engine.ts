@@ -16,6 +16,7 @@ import { createConnectComponents } from './connect-components.js';
 import { createDeadLetterComponents } from './dead-letter-components.js';
 import { createDeliveryComponents, type DeliveryComponents } from './delivery-components.js';
 import type { CreateEngineDeps, EngineContext } from './engine-context.js';
+import { createErasureComponents } from './erasure-components.js';
 import { loadStoredState } from './load-stored-state.js';
 import { createPublishingComponents } from './publishing-components.js';
 import { createQueueComponents, type QueueComponents } from './queue-components.js';
@@ -85,8 +86,9 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   const sessions = createSessionComponents({ ...messagePath, ...queues }, recoveredState);
   const connect = createConnectComponents({ ...messagePath, ...queues, ...sessions });
   const compaction = createCompaction({ ...messagePath, ...queues });
-  const admin = createAdminComponents({ ...messagePath, ...queues, ...sessions, ...connect, compaction });
-  const components = { ...messagePath, ...queues, ...sessions, ...connect, ...admin, compaction };
+  const erasure = createErasureComponents({ ...messagePath, ...queues });
+  const admin = createAdminComponents({ ...messagePath, ...queues, ...sessions, ...connect, ...erasure, compaction });
+  const components = { ...messagePath, ...queues, ...sessions, ...connect, ...erasure, ...admin, compaction };
 
   await startEngine(recoveredState, {
     ...components,

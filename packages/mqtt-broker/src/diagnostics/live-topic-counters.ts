@@ -14,7 +14,7 @@ import type { Message } from '../protocol/message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { DistinctCount } from './distinct-count.js';
 import { RecentMessages } from './recent-messages.js';
-import { TopicCount, TopicTreeNode } from './topic-tree-node.js';
+import { TopicCount, TopicTreeNode, topicsBelow } from './topic-tree-node.js';
 
 /** Counting stops when view() has not been called for this long. */
 const VIEWER_TIMEOUT_MS = 60_000;
@@ -234,6 +234,21 @@ export class LiveTopicCounters {
     if (kind === 'branch') counting.uncounted.add(message.topicName);
     else if (counts.last === undefined) this.#store(counts, message, { counting, atMs: message.publishedAtMs });
     for (const one of node.selfAndAncestors()) one.changed = counting.round;
+  }
+
+  /** Forgets the values that match by their topic and the time at which they were seen. The counts stay. */
+  forget(matches: (topicName: string, atMs: number) => boolean): void {
+    for (const { recent } of this.#open.values()) recent.forget(matches);
+    const counting = this.#counting;
+    if (counting === undefined) return;
+    this.#propagate();
+    counting.round++;
+    for (const node of topicsBelow(counting.root)) {
+      const atMs = node.own?.lastAtMs;
+      if (node.own === undefined || atMs === undefined || !matches(node.path, atMs)) continue;
+      counting.bytes += node.own.forget();
+      for (const one of node.selfAndAncestors()) one.changed = counting.round;
+    }
   }
 
   /** Copies the newest message of each topic, because a message is valid only during its event-loop iteration. */

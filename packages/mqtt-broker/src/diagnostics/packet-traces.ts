@@ -100,6 +100,14 @@ export class PacketTraces {
     this.#bytes = this.#entries.reduce((sum, entry) => sum + bytesOf(entry), 0);
   }
 
+  /** Removes the payloads of the entries that match by their topic and time. */
+  forgetPayloads(matches: (topicName: string, atMs: number) => boolean): void {
+    this.#entries = this.#entries.map((entry) =>
+      entry.topic !== undefined && matches(entry.topic, entry.atMs) ? { ...entry, payload: undefined } : entry,
+    );
+    this.#bytes = this.#entries.reduce((sum, entry) => sum + bytesOf(entry), 0);
+  }
+
   close(): void {
     for (const id of [...this.#running.keys()]) this.end(id);
   }

@@ -60,6 +60,11 @@ export class RecentMessages {
     }
   }
 
+  forget(matches: (topicName: string, atMs: number) => boolean): void {
+    this.#buffered = this.#buffered.filter(({ message }) => !matches(message.topicName, message.atMs));
+    this.#bytes = this.#buffered.reduce((sum, { message }) => sum + bytesOf(message), 0);
+  }
+
   /** Returns the messages after sequence number `number`, which defaults to the current one. */
   after(number = this.#number): NewMessages {
     const from = number > this.#number ? 0 : number; // stale if the topic was reopened

@@ -54,6 +54,10 @@ export class TopicCount {
     return this.#last && { ...this.#last, payload: Buffer.from(this.#value, 'latin1') };
   }
 
+  get lastAtMs(): number | undefined {
+    return this.#last?.atMs;
+  }
+
   /** The QoS of the last message. */
   get qos(): QoS {
     return this.#last?.qos ?? 0;
@@ -73,6 +77,14 @@ export class TopicCount {
     const properties = propertiesWithin(message.properties, bytesMax && Math.max(bytesMax, PROPERTY_BYTES_MAX));
     this.#last = { payloadBytes, qos, retain, publisherId, atMs, properties };
     return this.#storedBytes - before;
+  }
+
+  /** Forgets the last value. Returns the change in stored bytes. */
+  forget(): number {
+    const before = this.#storedBytes;
+    this.#last = undefined;
+    this.#value = '';
+    return -before;
   }
 
   get #storedBytes(): number {
@@ -163,5 +175,14 @@ export class TopicTreeNode {
   /** Yields this node and its ancestors, excluding the root. */
   *selfAndAncestors(): Generator<TopicTreeNode> {
     for (let node: TopicTreeNode = this; node.parent !== undefined; node = node.parent) yield node;
+  }
+}
+
+/** Yields all topics in a subtree, and the branches that aggregate topics over the limit. */
+export function* topicsBelow(branch: TopicTreeNode): Generator<TopicTreeNode> {
+  const left = [branch];
+  for (let node = left.pop(); node !== undefined; node = left.pop()) {
+    if (node.own !== undefined || node.overflow !== undefined) yield node;
+    if (node.children.size > 0) for (const child of node.children.values()) left.push(child);
   }
 }

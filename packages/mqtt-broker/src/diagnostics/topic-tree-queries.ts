@@ -74,15 +74,6 @@ function matcherOf(matching: string): (path: string) => boolean {
   };
 }
 
-/** Yields all topics in a subtree, and the branches that aggregate topics over the limit. */
-export function* topicsBelow(branch: TopicTreeNode): Generator<TopicTreeNode> {
-  const left = [branch];
-  for (let node = left.pop(); node !== undefined; node = left.pop()) {
-    if (node.own !== undefined || node.overflow !== undefined) yield node;
-    if (node.children.size > 0) for (const child of node.children.values()) left.push(child);
-  }
-}
-
 interface BusyTopic {
   readonly path: string;
   readonly rate: number;

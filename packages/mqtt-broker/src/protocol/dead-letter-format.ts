@@ -62,6 +62,12 @@ export function rejectionPropertyCount(topic: string, all: UserProperties): numb
   return Math.min(all.length, all.length - rejection.before.length + (isGroupDeadLetter(topic) ? 3 : 0));
 }
 
+/** Returns when the broker accepted the original of a dead letter, in Unix milliseconds, if that is known. */
+export function acceptedAtOf(properties: UserProperties = []): number | undefined {
+  const { acceptedAt } = splitRejection(properties);
+  return acceptedAt === undefined ? undefined : Number(acceptedAt);
+}
+
 /** Returns whether a topic or filter lies within the dead letters of share groups. */
 export const isGroupDeadLetter = (topic: string): boolean => topic.startsWith('$refused/$share/');
 

@@ -20,3 +20,6 @@ export interface Message {
   /** The expiry time derived from Message Expiry Interval. Undefined if the message never expires. */
   readonly expiresAtMs: number | undefined;
 }
+
+/** Whether it is a fence record or an erased copy in memory. Both have expired at time 0, and no interface shows them. */
+export const isErased = ({ expiresAtMs }: Pick<Message, 'expiresAtMs'>): boolean => expiresAtMs === 0;

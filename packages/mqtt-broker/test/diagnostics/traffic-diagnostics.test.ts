@@ -3,7 +3,8 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { EventLog } from '../../src/diagnostics/event-log.js';
 import { LiveTopicCounters } from '../../src/diagnostics/live-topic-counters.js';
 import { MessageRate } from '../../src/diagnostics/message-rate.js';
-import { nodeAt, Publishers, topicsBelow } from '../../src/diagnostics/topic-tree-queries.js';
+import { topicsBelow } from '../../src/diagnostics/topic-tree-node.js';
+import { nodeAt, Publishers } from '../../src/diagnostics/topic-tree-queries.js';
 import { TestBroker } from '../../src/testing/index.js';
 
 const LEVEL = { open: [undefined], sort: 'name', limit: 100 } as const;

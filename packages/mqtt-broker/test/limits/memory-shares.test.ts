@@ -6,7 +6,7 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { LiveTopicCounters } from '../../src/diagnostics/live-topic-counters.js';
-import { topicsBelow } from '../../src/diagnostics/topic-tree-queries.js';
+import { topicsBelow } from '../../src/diagnostics/topic-tree-node.js';
 import { ReasonCode } from '../../src/index.js';
 import { memorySharesOf } from '../../src/limits/memory-shares.js';
 import { PacketType } from '../../src/protocol/packets.js';

@@ -17,6 +17,7 @@ import type { PeerConnection } from '../../cluster/peer-connection.js';
 import type { EngineStats } from '../../engine/contract/engine-contract.js';
 import type { QueueStore } from '../../share-groups/queues/queue-store.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
+import { BACKUP_LOCK } from '../../storage/metadata/backup-keys.js';
 import { CompactionSchedule, type DueRound, type ShardSample } from './compaction-schedule.js';
 import { findUnneeded } from './find-unneeded.js';
 import { LivePages } from './live-pages.js';
@@ -43,8 +44,6 @@ interface DueShard extends DueRound {
   readonly live: LiveSet;
 }
 
-/** The key that a running backup holds. */
-const BACKUP_LOCK = 'backup/running';
 const RETRY_MS = 5_000;
 const PAGE_PAUSE_MS_MAX = 100;
 /** A failover or a restart blocks rounds for less than this. */

@@ -13,7 +13,9 @@ export interface ErasureSelection {
 export interface ErasurePlan extends ErasureSelection {
   /** At most the time at which the plan was made. A repeated run passes it on, and so erases nothing newer. */
   readonly beforeMs: number;
-  /** The shards that may hold a match. No record at or above `end` is erased. */
+  /** The time at which the plan was made. A stored message with a later timestamp counts as accepted just before it. */
+  readonly plannedAtMs: number;
+  /** The shards that may hold a match. At or above `end`, only the dead letters of matches are erased. */
   readonly ends: readonly { readonly shard: string; readonly end: number }[];
 }
 
@@ -34,8 +36,9 @@ export interface ErasureReport {
   readonly places: readonly ErasedPlace[];
   /** The Sparkplug births that match, but are kept with their certificates, because other data needs them. */
   readonly keptBirths: {
+    /** The stored births and certificates. */
     readonly count: number;
-    /** The first 100. */
+    /** The topics of the births, at most 100. */
     readonly topics: readonly string[];
   };
 }
@@ -74,7 +77,7 @@ export type AskBrokers = (step: ErasureStep) => Promise<{
 export interface Erasure {
   /**
    * Selects the shards and fixes their ends. Changes nothing. Errors: INVALID_ARGUMENT, TOPIC_FILTER_INVALID,
-   * ERASURE_REFUSED, StorageError, MetaError.
+   * ERASURE_REFUSED.
    */
   plan(selection: ErasureSelection, askBrokers: AskBrokers): Promise<ErasurePlan>;
   /**

@@ -21,7 +21,7 @@ import { ageOf, rebased } from '@robustmq/stdx/clock';
 import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
-import type { ShardDescription, ShardId } from '@robustmq/storage-adapter';
+import type { ShardDescription, ShardId, StoredRecord } from '@robustmq/storage-adapter';
 import type { BackpressureGate } from '../../limits/backpressure-gate.js';
 import { FirstLevelUsage, type LevelUsage } from '../../limits/first-level-usage.js';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
@@ -218,15 +218,14 @@ export class DelayedStore {
   }
 
   /** A delay that a clock has dated in the future starts now. */
-  #delayOf({ tags, timestampMs }: KeyedRecord, dueAtMs: number): Pick<DelayedEntry, 'sinceMs' | 'delayMs'> {
+  #delayOf(record: KeyedRecord, dueAtMs: number): Pick<DelayedEntry, 'sinceMs' | 'delayMs'> {
     const { clock } = this.#deps;
-    const tag = tags.find((one) => one.startsWith(DELAY_TAG));
-    const delayMs = tag === undefined ? Math.max(0, dueAtMs - timestampMs) : Number(tag.slice(DELAY_TAG.length)) * 1000;
-    const sinceMs = dueAtMs - delayMs;
+    const sinceMs = delayedSinceMs(record, dueAtMs);
+    const delayMs = dueAtMs - sinceMs;
     const aheadMs = -ageOf(clock, sinceMs);
     if (aheadMs <= CLOCK_SKEW_MS_MAX) return { sinceMs, delayMs };
     // Without a tag, the delay is only a lower bound, because the storage's timestamp may be too high.
-    return { sinceMs: clock.wallTime(), delayMs: tag === undefined ? delayMs + aheadMs : delayMs };
+    return { sinceMs: clock.wallTime(), delayMs: delayTagOf(record) === undefined ? delayMs + aheadMs : delayMs };
   }
 
   /** Computes the due times again. A step moves only those that its clock has dated, so the order may change. */
@@ -241,6 +240,18 @@ export class DelayedStore {
   /** The messages that are not published yet. */
   entries(): Iterable<DelayedEntry> {
     return this.#waiting.values();
+  }
+
+  /** Resolves when this broker knows every change that is stored. Errors: StorageError. */
+  async catchUp(): Promise<void> {
+    await this.#shard.settled();
+    if (this.#shard.isShared) await this.#shard.caughtUp();
+  }
+
+  /** Returns the records whose messages are not published yet. Errors: StorageError. */
+  async currentOf(records: readonly KeyedRecord[]): Promise<KeyedRecord[]> {
+    await this.catchUp();
+    return records.filter(({ key, offset }) => this.#waiting.get(key)?.offset === offset);
   }
 
   /** The number of pending messages, including in-flight appends. */
@@ -379,7 +390,7 @@ export class DelayedStore {
   }
 
   /** Deletes a message from storage. Errors: StorageError. */
-  remove({ key }: DelayedEntry): Promise<StoredAt> {
+  remove({ key }: Pick<DelayedEntry, 'key'>): Promise<StoredAt> {
     return this.#replace(key, NOTHING);
   }
 
@@ -435,6 +446,16 @@ export class DelayedStore {
  */
 export function acceptorOf(key: string): number {
   return Number.parseInt(key, 10);
+}
+
+const delayTagOf = ({ tags }: StoredRecord): string | undefined => tags.find((one) => one.startsWith(DELAY_TAG));
+
+/** Returns when the delay of a stored message began, which is when the message was accepted. */
+export function delayedSinceMs(record: StoredRecord, dueAtMs: number): number {
+  const tag = delayTagOf(record);
+  return tag === undefined
+    ? Math.min(dueAtMs, record.timestampMs)
+    : dueAtMs - Number(tag.slice(DELAY_TAG.length)) * 1000;
 }
 
 /** Returns the key of a will, which is the same for all attempts on all brokers. */

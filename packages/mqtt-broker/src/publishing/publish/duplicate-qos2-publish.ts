@@ -7,7 +7,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import type { Message } from '../../protocol/message.js';
+import { isErased, type Message } from '../../protocol/message.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { PublishPacket } from '../../protocol/packets.js';
 import { ReasonCode } from '../../protocol/reason-codes.js';
@@ -148,6 +148,7 @@ async function retainDuplicate(
   at: StoredAt & { readonly id: ShardId },
 ): Promise<void> {
   const stored = await readStored(storage, at);
+  if (stored !== undefined && isErased(stored)) return;
   // The publish time comes from the stored message or, if that was deleted, from `at`. Earlier versions did not record
   // it in `at`. The time is then 0, so that any state of the topic counts as newer.
   await retained.storeOlder(stored ?? repeated, stored?.publishedAtMs ?? at.publishedAtMs ?? 0);

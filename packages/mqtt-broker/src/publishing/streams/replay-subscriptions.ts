@@ -723,7 +723,7 @@ export class ReplaySubscriptions {
     const { offset } = at;
     if (!replay.wants(message, offset)) return 'taken';
     if (message.isExpiredAt(nowMs)) {
-      const queued = { topicName: message.topicName, qos: qosIn(replay, message) };
+      const queued = { topicName: message.topicName, qos: qosIn(replay, message), expiresAtMs: message.expiresAtMs };
       recordExpiry(queued, this.#deps.stats, { client: replay.session.clientId, isExact: !replay.mayRepeat(at) });
       return 'taken';
     }

@@ -3,6 +3,7 @@
 import { at } from '@robustmq/stdx/at';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import type { ShardDescription } from '@robustmq/storage-adapter';
+import { isErased } from '../../protocol/message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import {
   type InspectedMessage,
@@ -143,7 +144,7 @@ export class StreamQueries {
         await nextTurn(clock);
         const page = await inspectRecords(this.#deps, { shard, offset: read.from }, to - read.from);
         for (const { bytes, message } of page.records.filter(({ offset }) => offset < to)) {
-          oldestMs ??= message?.publishedAtMs;
+          if (message !== undefined && !isErased(message)) oldestMs ??= message.publishedAtMs;
           read.records++;
           read.bytes += bytes;
         }

@@ -19,6 +19,7 @@ it('lists the filter of a change in progress, under which other brokers may alre
     logger: nullLogger,
     streams,
     ids: ['sensors' as ShardId],
+    erasures: () => 0,
     knownEndOf: () => 0,
     waitForGrowth: async () => {},
     onLost: () => {},

@@ -71,6 +71,7 @@ interface StreamReaderDeps {
   readonly streams: StreamShards;
   readonly ids: readonly ShardId[];
   readonly knownEndOf: (shard: number) => number;
+  readonly erasures: () => number;
   readonly waitForGrowth: (shard: number, signal: AbortSignal) => Promise<void>;
   readonly onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
 }
@@ -85,6 +86,11 @@ export class StreamReader {
 
   constructor(deps: StreamReaderDeps) {
     this.#deps = deps;
+  }
+
+  /** Grows when messages have been erased. A page is valid only while this is what it was before the page was read. */
+  get erasures(): number {
+    return this.#deps.erasures();
   }
 
   /** Lists the active streams, and the former ones until bounds() finds them empty. The names are unique. */

@@ -13,6 +13,7 @@ import {
   type Assignment,
   type DeliveryLink,
   type DirectOutcome,
+  type MessageCopy,
   type OfferOutcome,
   type QueueContents,
   type QueueEnd,
@@ -260,6 +261,14 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (dropped > 0) this.#deps.stats.onRevoked(this.#session.clientId, { client: this.#session.clientId }, dropped);
   }
 
+  copies(): Iterable<MessageCopy> {
+    return this.assignments();
+  }
+
+  dropQueued(matches: (message: OutgoingMessage) => boolean): number {
+    return this.#queue?.retainWhere(({ message }) => !matches(message)) ?? 0;
+  }
+
   onPuback(packetId: number, reason: ReasonCode, text?: string): void {
     const effect = this.#link && this.#window.puback(packetId, this.#link);
     if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason, text);
@@ -323,6 +332,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   /** Returns false if the message exceeds a limit. */
   #wait(waiting: Waiting): boolean {
     const queue = this.#openQueue();
+    if (waiting.message.publishedAtMs === 0) waiting.message.stamp(this.#deps.clock.wallTime()); // an erasure selects by it
     const isQueued = queue.push(waiting, { clientId: this.#session.clientId }) === 'waits';
     if (isQueued) this.#queued++;
     if (queue.isCrowded) this.#link?.port.writeBuffer.expedite();

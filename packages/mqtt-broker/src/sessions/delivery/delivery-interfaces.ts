@@ -214,6 +214,10 @@ export interface SessionDelivery {
   usageWith?(messages: number, bytes: number): number;
   /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
   revoke(mayRead: (topicName: string) => boolean): void;
+  /** Yields the messages in memory that the session, or their share group, may send again. */
+  copies(): Iterable<MessageCopy>;
+  /** Removes the matching messages from a queue in memory, and returns their number. */
+  dropQueued?(matches: (message: OutgoingMessage) => boolean): number;
   onPuback(packetId: number, reason: ReasonCode, text?: string): void;
   onPubrec(packetId: number, reason: ReasonCode, text?: string): void;
   onPubcomp(packetId: number): void;
@@ -231,6 +235,12 @@ export interface SessionDelivery {
   oldestWaiting(): Promise<number | undefined>;
   /** Locates the messages that the client has yet to acknowledge. Use it only for administrative queries. */
   contents(): QueueContents;
+}
+
+/** A message in memory, which an erasure must reach. `at` is set if its holder knows it to be in the log. */
+export interface MessageCopy {
+  readonly message: OutgoingMessage;
+  readonly at?: StoredAt | undefined;
 }
 
 /** A message that is in memory, or else in the log at `at`. */

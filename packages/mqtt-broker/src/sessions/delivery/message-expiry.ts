@@ -1,3 +1,4 @@
+import { isErased } from '../../protocol/message.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { DeliveryStats } from './delivery-stats.js';
 
@@ -26,7 +27,7 @@ export const TRANSIT_MS_MAX = 5000;
 export function isExpiredOnArrival(message: OutgoingMessage, nowMs: number): boolean {
   const { publishedAtMs, expiresAtMs = 0 } = message;
   if (!message.isExpiredAt(nowMs)) return false;
-  if (expiresAtMs === 0) return true; // a fence record
+  if (isErased(message)) return true;
   return expiresAtMs > publishedAtMs && nowMs - publishedAtMs > TRANSIT_MS_MAX;
 }
 
@@ -37,12 +38,14 @@ export function checkArrival(message: OutgoingMessage, nowMs: number, stats: Del
   return true;
 }
 
-/** The count is not exact if a restart would read the message again. */
+/** The count is not exact if a restart would read the message again. An erasure records its own discards. */
 export function recordExpiry(
-  { topicName, qos }: Pick<OutgoingMessage, 'topicName' | 'qos'>,
+  message: Pick<OutgoingMessage, 'topicName' | 'qos' | 'expiresAtMs'>,
   stats: DeliveryStats,
   { client, isExact }: { readonly client: string | undefined; readonly isExact: boolean },
 ): void {
+  if (isErased(message)) return;
+  const { topicName, qos } = message;
   stats.drop('expired', { client, topic: topicName });
   if (client !== undefined && qos > 0) stats.discards.record({ queue: client, cause: 'expired', isExact });
 }

@@ -31,6 +31,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../../access/authorizer.js';
+import { isErased } from '../../protocol/message.js';
 import { expiryNow, fits, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { originOf, type PublishFrame } from '../../protocol/publish-frame.js';
 import { isFailure, ReasonCode } from '../../protocol/reason-codes.js';
@@ -48,6 +49,7 @@ import {
   type DeliveryLink,
   type DirectOutcome,
   type GroupAssignment,
+  type MessageCopy,
   NO_OWNER,
   type OfferOutcome,
   type QueueContents,
@@ -408,6 +410,14 @@ export class PersistentSessionDelivery
   ownTightly(): void {
     for (const entry of this.#sendState?.inflight.values() ?? [])
       (entry.message ?? openAssignmentOf(entry)?.message)?.ownTightly();
+  }
+
+  *copies(): Generator<MessageCopy> {
+    for (const entry of this.#sendState?.inflight.values() ?? []) {
+      const message = entry.message ?? openAssignmentOf(entry)?.message;
+      if (message !== undefined) yield { message, at: entry.at };
+      if (entry.followedBy !== undefined) yield entry.followedBy;
+    }
   }
 
   // Retained messages, and their order among the stored ones.
@@ -839,7 +849,7 @@ export class PersistentSessionDelivery
     assert(this.#link === link, 'a resend must use the current connection');
     assert(this.#resendQueue[0] === entry, 'messages must be resent in their original order [MQTT-4.6.0-1]');
     const { at, packetId, qos } = entry;
-    const found = read === 'deleted' ? undefined : read;
+    const found = read === 'deleted' || (read !== undefined && isErased(read)) ? undefined : read;
     if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
     this.#resendQueue.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
@@ -849,7 +859,7 @@ export class PersistentSessionDelivery
     const mayRead =
       found && (entry.isDropped ? this.#deps.mayRead(link.port, found.topicName) : this.#mayRead(link, found));
     if (!mayRead) {
-      this.#abandonResend(entry); // deleted by retention, or the permission was revoked
+      this.#abandonResend(entry); // deleted by retention or erased, or the permission was revoked
       return;
     }
     if (qos === 1 && found.isExpiredAt(expiryNow(this.#deps.clock, found))) {

@@ -71,6 +71,11 @@ export class JobRecovery {
     jobs.push(job);
   }
 
+  /** The running jobs whose group has not resumed yet. */
+  copies(): InheritedJob['assignment'][] {
+    return [...this.#inherited.values()].flat().map(({ assignment }) => assignment);
+  }
+
   /** Call once the queues are loaded, and the peers that have crashed are no longer listed. Errors: StorageError. */
   async load(): Promise<void> {
     const { clock, jobStore, crashGuard } = this.#deps;

@@ -14,6 +14,7 @@ import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type AppendRecord, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { filterInKey } from '../../cluster/exclusive-subscription-locks.js';
+import { isErased } from '../../protocol/message.js';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { refusalOf } from '../../storage/log/storage-reason-code.js';
 import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
@@ -41,6 +42,8 @@ interface Entry {
 const BATCH = { maxRecords: 1024, maxBytes: MiB } as const;
 const NOT_STORED = 'they were queued in memory, and could not be stored before the shutdown';
 
+export const groupBacklogsShard = (tenant: string): string => `mqtt/${tenant}/group-backlogs`;
+
 export class MemoryBacklogStore {
   readonly #deps: MemoryBacklogStoreDeps;
   readonly #log: RateLimitedLog;
@@ -55,7 +58,7 @@ export class MemoryBacklogStore {
   constructor(deps: MemoryBacklogStoreDeps) {
     this.#deps = deps;
     this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
-    this.#shardName = `mqtt/${deps.tenant}/group-backlogs`;
+    this.#shardName = groupBacklogsShard(deps.tenant);
   }
 
   /** Must precede all writes. Errors: StorageError. */
@@ -81,7 +84,16 @@ export class MemoryBacklogStore {
   }
 
   messagesOf(name: GroupName): OutgoingMessage[] {
-    return [...(this.#groups.get(groupKeyOf(name))?.keys() ?? [])];
+    return [...(this.#groups.get(groupKeyOf(name))?.keys() ?? [])].filter((message) => !isErased(message));
+  }
+
+  *copies(): Generator<{ readonly message: OutgoingMessage }> {
+    for (const entries of this.#groups.values()) for (const message of entries.keys()) yield { message };
+  }
+
+  /** Resolves when the writes so far have ended. */
+  settled(): Promise<void> {
+    return this.#writes.settled();
   }
 
   /** Stores what the group holds in memory, and deletes what it has settled since. Errors: StorageError. */

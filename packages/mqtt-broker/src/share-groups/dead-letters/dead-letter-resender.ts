@@ -24,6 +24,7 @@ import { resumeOffset, type StreamCheckpoint } from '../../protocol/stream-check
 import type { InProcessConsumers, StreamMessage } from '../../publishing/streams/in-process-consumers.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';
 import type { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
+import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { StreamShards } from '../../storage/log/stream-shards.js';
 import { type Changes, PrefixWatcher } from '../../storage/metadata/prefix-watcher.js';
@@ -42,6 +43,7 @@ export interface DeadLetterResenderDeps {
   /** Lets the queues take over their dead letters, with any request to resend them. */
   readonly importToQueues: () => Promise<void>;
   readonly consumers: InProcessConsumers;
+  readonly reader: Pick<CachedPageReader, 'erasures'>;
   readonly sharePolicies: ShareGroupPolicies;
   /** Returns the offset up to which a shard has been dispatched. */
   readonly endOf: (shard: number) => number;
@@ -235,6 +237,7 @@ export class DeadLetterResender {
     record: ResendRecord,
     shard: number,
   ): Promise<{ batch: OutgoingMessage[]; resent: StreamCheckpoint; isFull: boolean }> {
+    const { erasures } = this.#deps.reader;
     const batch: OutgoingMessage[] = [];
     let bytes = 0;
     let resent = record.resent;
@@ -250,7 +253,7 @@ export class DeadLetterResender {
       batch.push(message);
       bytes += message.heldBytes;
     }
-    return { batch, resent, isFull };
+    return erasures === this.#deps.reader.erasures ? { batch, resent, isFull } : await this.#readBatch(record, shard);
   }
 
   /** Yields the requested dead letters of the group, which include those of its other filters. */

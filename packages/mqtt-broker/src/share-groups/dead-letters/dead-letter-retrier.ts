@@ -6,6 +6,7 @@
 import { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
+import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
 import type { ShareBacklog } from '../dispatch/share-backlog.js';
 import type { ShareDispatcher } from '../dispatch/share-dispatcher.js';
 import type { Reread } from '../jobs/group-message.js';
@@ -14,6 +15,7 @@ import type { FailedMessage } from './group-dead-letter.js';
 
 export interface DeadLetterRetrierDeps {
   readonly shard: DeadLetterShard;
+  readonly reader: Pick<CachedPageReader, 'erasures'>;
   readonly sharePolicies: ShareGroupPolicies;
   readonly shareDispatcher: Pick<ShareDispatcher, 'canResend' | 'find' | 'isCoordinator'>;
 }
@@ -98,6 +100,7 @@ export class DeadLetterRetrier {
 
   /** The calls that a queue makes together, before it awaits any, share their reads. */
   async #read(entry: LetterEntry): Promise<Reread> {
+    const { erasures } = this.#deps.reader;
     this.#wanted.push(entry);
     this.#nextRead ??= Promise.resolve().then(() => {
       this.#nextRead = undefined;
@@ -105,6 +108,7 @@ export class DeadLetterRetrier {
     });
     try {
       const failed = (await this.#nextRead).get(entry);
+      if (erasures !== this.#deps.reader.erasures) return await this.#read(entry);
       return failed === undefined ? 'absent' : new OutgoingMessage(failed.message, 0, 'chunk');
     } catch (error) {
       this.#events.onReadFailed(error);

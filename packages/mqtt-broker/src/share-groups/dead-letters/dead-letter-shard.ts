@@ -24,6 +24,7 @@ import {
   type StoredRecord,
 } from '@robustmq/storage-adapter';
 import type { Message } from '../../protocol/message.js';
+import type { KeyedRecord } from '../../storage/log/compacted-shard-cache.js';
 import { readIndexedRecords } from '../../storage/log/read-indexed-records.js';
 import { encodeStoredMessage, StoredMessage } from '../../storage/log/stored-message.js';
 import type { DataLossReporter } from '../../storage/losses/data-loss-reporter.js';
@@ -95,7 +96,7 @@ const memoryOf = (entry: LetterEntry | undefined): number =>
 /** The asynchronous methods reject with StorageError. */
 export class DeadLetterShard {
   readonly #deps: DeadLetterShardDeps;
-  readonly #id: ShardId;
+  readonly id: ShardId;
   readonly #queues = new Map<string, QueueLetters>();
   /** By the key of the dead letter. */
   readonly #openWrites = new Map<string, OpenWrite>();
@@ -112,7 +113,7 @@ export class DeadLetterShard {
 
   constructor(deps: DeadLetterShardDeps) {
     this.#deps = deps;
-    this.#id = `mqtt/${deps.tenant}/dead-letters` as ShardId; // the tenant is a valid name
+    this.id = `mqtt/${deps.tenant}/dead-letters` as ShardId; // the tenant is a valid name
   }
 
   /** The queues that had dead letters at the last catchUp(), by name. */
@@ -145,7 +146,7 @@ export class DeadLetterShard {
 
   /** Replaces any earlier dead letters of these jobs, and their retry requests. It may be repeated until endWrites(). */
   async add(queue: string, letters: readonly NewLetter[], priority?: 'reclaim'): Promise<void> {
-    this.#created ??= this.#deps.storage.createShard(this.#id, { cleanup: 'compact' }).catch((error: unknown) => {
+    this.#created ??= this.#deps.storage.createShard(this.id, { cleanup: 'compact' }).catch((error: unknown) => {
       this.#created = undefined;
       throw error;
     });
@@ -184,15 +185,32 @@ export class DeadLetterShard {
   }
 
   remove(queue: string, entries: readonly LetterEntry[]): Promise<void> {
-    const keys = entries.flatMap(({ id }) => [`retry/${queue}/${id}`, letterKey(queue, id)]);
+    return this.#delete(entries.flatMap(({ id }) => [`retry/${queue}/${id}`, letterKey(queue, id)]));
+  }
+
+  #delete(keys: readonly string[]): Promise<void> {
     const tombstones = keys.map((key) => ({ key, payload: TOMBSTONE }));
     return this.#append(tombstones, 'reclaim');
+  }
+
+  /** Returns the records that are dead letters of a queue, whether or not their retry is requested. */
+  async currentOf(records: readonly KeyedRecord[]): Promise<KeyedRecord[]> {
+    await this.catchUp();
+    return records.filter(({ key, offset }) => {
+      const [, queue = '', id = ''] = key.split('/');
+      return this.#queues.get(queue)?.all.get(id)?.offset === offset;
+    });
+  }
+
+  removeRecords(records: readonly KeyedRecord[]): Promise<void> {
+    const keys = records.flatMap(({ key }) => [key.replace(/^letter/, 'retry'), key]);
+    return this.#delete(keys);
   }
 
   /** Omits the entries that storage has lost, or has removed since they were indexed. */
   async read(entries: readonly LetterEntry[]): Promise<Map<LetterEntry, FailedMessage>> {
     const found = new Map<LetterEntry, FailedMessage>();
-    for (const [i, result] of (await readIndexedRecords(this.#deps, this.#id, entries)).entries()) {
+    for (const [i, result] of (await readIndexedRecords(this.#deps, this.id, entries)).entries()) {
       if (result.status === 'rejected') throw result.reason;
       const failed = typeof result.value === 'string' ? undefined : parseDeadLetter(new StoredMessage(result.value));
       if (failed !== undefined) found.set(at(entries, i), failed);
@@ -207,13 +225,13 @@ export class DeadLetterShard {
 
   async #append(records: readonly AppendRecord[], priority?: 'reclaim'): Promise<void> {
     if (records.length === 0) return;
-    const { lastOffset } = await this.#deps.storage.append(this.#id, records, { priority });
+    const { lastOffset } = await this.#deps.storage.append(this.id, records, { priority });
     this.#appendedTo = Math.max(this.#appendedTo, lastOffset + 1);
   }
 
   async #readToEnd(): Promise<void> {
     const { storage, clock } = this.#deps;
-    const described = await storage.describeShard(this.#id).catch((error: unknown) => {
+    const described = await storage.describeShard(this.id).catch((error: unknown) => {
       if (!(error instanceof StorageError && error.code === 'SHARD_NOT_FOUND')) throw error;
     });
     if (!described) return;
@@ -228,7 +246,7 @@ export class DeadLetterShard {
     this.#indexedTo = Math.max(this.#indexedTo, described.logStart);
     while (this.#indexedTo < end) {
       if (this.#isClosed) throw new StorageError('CLOSED', 'the broker is closed');
-      const page = await readRecords(this.#deps, this.#id, { from: parseOffset(this.#indexedTo), ...LOAD_PAGE });
+      const page = await readRecords(this.#deps, this.id, { from: parseOffset(this.#indexedTo), ...LOAD_PAGE });
       for (const record of page.records) this.#index(record);
       this.#indexedTo = page.next;
       if (page.next < end) await nextTurn(clock);

@@ -12,6 +12,8 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { isRefusedMessage } from '../../access/reserved-topics.js';
 import type { EventLog } from '../../diagnostics/event-log.js';
 import { MqttError } from '../../protocol/errors.js';
+import { isErased } from '../../protocol/message.js';
+import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { PublishPath } from '../../publishing/publish/publish-path.js';
 import { shareName } from '../../sessions/delivery/subscriber-queue.js';
 import type { ShareGroupPolicies } from '../../sessions/routing/share-group-policy.js';
@@ -41,6 +43,8 @@ export interface DeadLetterStoreDeps {
   readonly mayAdd: () => boolean;
 }
 
+type GivenUp = FailedMessage & { readonly message: OutgoingMessage };
+
 const RETRY_MS = 500;
 /** A replaced dead letter frees its space only in a later compaction, so most of the reserve must stay for deletions. */
 const RESERVE_BYTES_MAX = 4 * MiB;
@@ -52,6 +56,9 @@ export class DeadLetterStore {
   readonly #deps: DeadLetterStoreDeps;
   readonly #log: RateLimitedLog;
   readonly #closed = new AbortController();
+  /** The messages of store(), and those whose attempt is running. Their groups and sessions bound both. */
+  readonly #retried = new Set<GivenUp>();
+  readonly #attempts = new Map<Promise<void>, GivenUp>();
   /** The size of the dead letters that may have used the disk reserve since one was last stored without it. */
   #reserveBytes = 0;
 
@@ -65,17 +72,40 @@ export class DeadLetterStore {
    * Retries until the dead letter is stored. Rejects if the broker closes or the group loses its delivery limit first,
    * in which case the group must keep the message.
    */
-  async store(failed: FailedMessage, progress = { isAdded: false }): Promise<void> {
-    await retry(() => this.storeOnce(failed, progress), {
-      clock: this.#deps.clock,
-      delays: RETRY_MS,
-      signal: this.#closed.signal,
-      isRetryable: () => this.#hasLimit(failed),
-    });
+  async store(failed: GivenUp, progress = { isAdded: false }): Promise<void> {
+    this.#retried.add(failed);
+    try {
+      await retry(() => this.storeOnce(failed, progress), {
+        clock: this.#deps.clock,
+        delays: RETRY_MS,
+        signal: this.#closed.signal,
+        isRetryable: () => this.#hasLimit(failed),
+      });
+    } finally {
+      this.#retried.delete(failed);
+    }
   }
 
   /** Makes one attempt. All attempts must share `progress`, because a second append would undo a dismissal. */
-  async storeOnce(failed: FailedMessage, progress: { isAdded: boolean }): Promise<void> {
+  storeOnce(failed: GivenUp, progress: { isAdded: boolean }): Promise<void> {
+    if (isErased(failed.message)) return Promise.resolve();
+    const attempt = this.#attempt(failed, progress);
+    const forget = () => this.#attempts.delete(attempt);
+    this.#attempts.set(attempt, failed);
+    attempt.then(forget, forget);
+    return attempt;
+  }
+
+  copies(): GivenUp[] {
+    return [...this.#retried, ...this.#attempts.values()];
+  }
+
+  /** Resolves when the attempts that are running have ended. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#attempts.keys());
+  }
+
+  async #attempt(failed: FailedMessage, progress: { isAdded: boolean }): Promise<void> {
     const { events } = this.#deps;
     const { name, message, reason, attempts } = failed;
     const fields = { group: name.group, topic: shortText(message.topicName), reason, attempts };

@@ -30,6 +30,7 @@
 //   - A retry waits outside the queue (retry-schedule.ts). Once due, it takes turns with new messages.
 //   - A dead letter that storage refuses waits outside the queue too (waiting-dead-letters.ts).
 //   - A message that is withheld from a member, or too large for it, goes to another (member-eligibility.ts).
+//   - An erased message counts as expired. If a member has it, any outcome settles it, without a retry or a dead letter.
 //   - The delegate of a declared queue makes only first attempts, and returns the other jobs to the coordinator.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -39,6 +40,7 @@ import { ageOf } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isRefusedMessage } from '../../access/reserved-topics.js';
+import { isErased, type Message } from '../../protocol/message.js';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { QoS } from '../../protocol/packets.js';
 import type {
@@ -79,6 +81,7 @@ import {
 } from '../jobs/group-message.js';
 import type { InheritedJob } from '../jobs/inherited-job.js';
 import { JobHistory, type JobHistoryDeps } from '../jobs/job-history.js';
+import { publishTimeOf } from '../jobs/job-id.js';
 import type { JobMemory } from '../jobs/job-memory.js';
 import { encodeJobRecord, type JobRecord, type JobStatus, waitingAfter } from '../jobs/job-record.js';
 import { RetrySchedule } from '../jobs/retry-schedule.js';
@@ -645,8 +648,9 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (undelivered === undefined) {
       this.acknowledged++;
       this.#settle(item);
-    } else if (undelivered.cause === 'expired') this.#discard(item, 'expired');
-    else this.#fail(item, undelivered);
+    } else if (undelivered.cause !== 'expired') this.#fail(item, undelivered);
+    else if (item.message.expiresAtMs) this.#discard(item, 'expired');
+    else this.#settle(item); // erased, possibly only on the member's broker so far
   }
 
   returned(item: GroupMessage, loss: ConnectionLoss | undefined): void {
@@ -671,6 +675,10 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   #fail(item: GroupMessage, failure: Failure): void {
+    if (isErased(item.message)) {
+      this.#settle(item);
+      return;
+    }
     const verdict = judgeFailure(item.history, failure, { ...this.#policy, isDeclared: this.#isDeclared });
     // An application may close its broker because of a job, so the orderly returns of a worker are stored too.
     const mustSave = verdict.history.failures > item.history.failures || item.member?.worker !== undefined;
@@ -1122,6 +1130,30 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     yield* this.#delayedInMemory;
     yield* this.#keys?.waiting() ?? [];
     for (let i = 0, item = this.#redeliveries.at(0); item !== undefined; item = this.#redeliveries.at(++i)) yield item;
+  }
+
+  /** Yields the messages in memory that no member has. */
+  *copies(): Generator<GroupMessage> {
+    const adopted = this.#adopted?.all.map(({ item }) => item) ?? [];
+    for (const items of [this.waiting(), this.#schedule.items(), this.#waitingDeadLetters.items(), adopted])
+      for (const item of items) if (item.isLoaded) yield item;
+  }
+
+  /**
+   * Settles the waiting retries that an erasure has selected, which frees their keys. One whose record does not tell is
+   * settled when it is due. So is a dead letter, which is selected by the time of its original.
+   */
+  dropErased(isSelected: (job: Pick<Message, 'topicName' | 'publishedAtMs'>, at: StoredAt) => boolean): void {
+    if (!this.hasDelayed) return;
+    const isGone = (item: GroupMessage): boolean => {
+      const { id, at } = item;
+      if (item.isLoaded) return false;
+      const topicName = id === undefined ? undefined : this.history.find(item)?.origin?.topicName;
+      if (id === undefined || at === undefined || topicName === undefined || isRefusedMessage(topicName)) return false;
+      return isSelected({ topicName, publishedAtMs: publishTimeOf(id) }, at);
+    };
+    for (const item of this.#schedule.remove(isGone)) this.#settle(item);
+    this.#wakeSoon();
   }
 
   /** Whether messages wait for a retry or for their dead letter, so that their payloads may be only in the log. */

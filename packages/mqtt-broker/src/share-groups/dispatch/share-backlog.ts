@@ -24,6 +24,7 @@
 //   - A parked group gets no message dispatched, so it is offline: it relies on `offlineOffsets`.
 
 import { assert } from '@robustmq/stdx/assert';
+import { isErased } from '../../protocol/message.js';
 import type { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { topicMatches } from '../../protocol/topic-filter.js';
 import type { OfflineIndex } from '../../sessions/delivery/offline-index.js';
@@ -381,7 +382,7 @@ export class ShareBacklog implements CursorOwner {
     const messages = [...this.queue.unlogged];
     for (let i = 0, next = this.memoryQueue.at(0); next !== undefined; next = this.memoryQueue.at(++i))
       messages.push(next.message);
-    return messages;
+    return messages.filter((message) => !isErased(message));
   }
 
   settledOffsets(): DeliveredOffsetsByShard {

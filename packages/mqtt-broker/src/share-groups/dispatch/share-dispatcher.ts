@@ -71,6 +71,11 @@ export class ShareDispatcher {
     for (const backlog of this.#backlogs.values()) if (!backlog.isDelegate) yield backlog;
   }
 
+  /** Also yields those for which it is a delegate. */
+  allBacklogs(): Iterable<ShareBacklog> {
+    return this.#backlogs.values();
+  }
+
   get size(): number {
     return this.#backlogs.size;
   }

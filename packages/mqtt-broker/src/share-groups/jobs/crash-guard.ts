@@ -87,6 +87,11 @@ export class CrashGuard {
     if (this.#waiting.size > 0) this.#schedule();
   }
 
+  /** The jobs that workers have acquired. */
+  copies(): GroupMessage[] {
+    return [...this.#waiting.keys(), ...this.#running.keys()];
+  }
+
   /** Records an orderly stop. */
   close(): void {
     this.#isClosed = true;

@@ -13,6 +13,9 @@ import type { StoredAt } from '../../storage/log/message-position.js';
 
 const RADIX = 36;
 
+/** Returns the publish time in the id of a job that is in the log. */
+export const publishTimeOf = (id: string): number => Number.parseInt(id.slice(id.lastIndexOf('-') + 1), RADIX);
+
 export class JobIds {
   readonly #shardIds: readonly string[];
   #prefixes: readonly string[] = [];

@@ -134,6 +134,12 @@ export class MemberInbox {
     }
   }
 
+  /** Yields the waiting messages, and the monitored ones in flight, of which the member may have a changed copy. */
+  *copies(): Generator<GroupAssignment> {
+    for (let i = 0, next = this.#waiting.at(0); next !== undefined; next = this.#waiting.at(++i)) yield next.assignment;
+    yield* this.#inflight;
+  }
+
   /** Returns the unsent messages to their groups. */
   returnWaiting(): void {
     for (let next = this.#shift(); next !== undefined; next = this.#shift()) next.owner.returned(next);

@@ -27,6 +27,10 @@ export class MemberInboxes {
     return [...this.#inboxes.keys()].filter(isConsumer);
   }
 
+  *copies(): Generator<GroupAssignment> {
+    for (const inbox of this.#inboxes.values()) yield* inbox.copies();
+  }
+
   canTake(member: GroupMember): boolean {
     return this.#find(member)?.hasCapacity ?? member.canTakeMessage;
   }

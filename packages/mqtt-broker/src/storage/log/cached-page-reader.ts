@@ -22,6 +22,7 @@ import {
 } from '@robustmq/storage-adapter';
 import { LRUCache } from 'lru-cache';
 import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
+import { isErased } from '../../protocol/message.js';
 import { expiryNow, OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { type MessagePage, type MessageRange, NO_RECORDS, PageRecords, type ReadMessage } from './message-page.js';
 import type { StoredAt } from './message-position.js';
@@ -61,12 +62,16 @@ export class CachedPageReader {
   readonly #reads: ReadCoalescer[] = [];
   readonly #openedAt: readonly number[];
   #logStarts: readonly number[] = [];
+  /** By shard, the offset below which records may have been erased. */
+  #erasedBelow: readonly number[] = [];
   readonly #failures: RateLimitedLog;
   /** Separate, so that an outage of the storage does not hide a bug. */
   readonly #faults: RateLimitedLog;
   readonly counter: RecordCounter;
   /** Numbers the turns of the readers (shard-reader.ts). */
   turns = 0;
+  /** The number of calls of forgetErased(). What was read before the last one may have been erased. */
+  erasures = 0;
   bytesRead = 0;
   /** The approximate size of the records that filtered pages have omitted. */
   bytesOmitted = 0;
@@ -119,6 +124,15 @@ export class CachedPageReader {
     if (offset > this.#logStartOf(shard)) this.#logStarts = this.logStarts.with(shard, offset);
   }
 
+  /** Drops all pages, because storage has erased records below these offsets. */
+  forgetErased(ends: readonly number[]): void {
+    this.erasures++;
+    this.#erasedBelow = this.#shards.map((_, shard) => Math.max(ends[shard] ?? 0, this.#erasedBelow[shard] ?? 0));
+    this.#cache.length = 0;
+    this.#smallPages = [];
+    this.#kept.clear();
+  }
+
   /** By shard, the last log start that storage has reported. The list is replaced, never changed. */
   get logStarts(): readonly number[] {
     if (this.#logStarts.length < this.#shards.length)
@@ -136,8 +150,8 @@ export class CachedPageReader {
   }
 
   /**
-   * Reads one message. Returns `deleted` below the log start, and undefined if it is compacted or reported as lost. Reads
-   * ahead, because resends are sequential.
+   * Reads one message. Returns `deleted` below the log start, and undefined if it is compacted, erased or reported as lost.
+   * Reads ahead, because resends are sequential.
    */
   async readAt(
     { shard, offset }: { readonly shard: number; readonly offset: number },
@@ -152,7 +166,8 @@ export class CachedPageReader {
   /** Takes a page that storage has sent unasked. A complete page is cached for the sessions that are slightly behind. */
   accept(shard: number, { from, records, next, filter, omittedBytes = 0 }: AppendedPage): MessagePage {
     const page = { records: this.#recordsOf(at(this.#shards, shard), records), next };
-    if (filter === undefined) this.#cache[shard] = { shard, from, page };
+    // A page may arrive late, with records that have been erased since it was sent.
+    if (filter === undefined && from >= (this.#erasedBelow[shard] ?? 0)) this.#cache[shard] = { shard, from, page };
     this.bytesOmitted += omittedBytes;
     return page;
   }
@@ -199,9 +214,11 @@ export class CachedPageReader {
     const { from, maxRecords, maxBytes = PAGE_BYTES } = range;
     const id = at(this.#shards, shard);
     const limits = maxRecords === 1 && this.#followsSmallPage(shard, from) ? READ_AHEAD : { maxRecords, maxBytes };
+    const { erasures } = this;
     try {
       // `from` originates from a storage offset.
       const found = await this.#storage.read(id, { from: from as Offset, ...limits });
+      if (erasures !== this.erasures) return this.#readPage(shard, range);
       const page = { records: this.#recordsOf(id, found.records), next: found.next };
       const cached = { shard, from, page };
       this.#cache[shard] = cached;
@@ -230,6 +247,7 @@ export class CachedPageReader {
   #decode(id: ShardId, { offset, payload }: StoredRecord): ReadMessage | undefined {
     try {
       const stored = new StoredMessage(payload);
+      if (isErased(stored)) return undefined;
       return { offset, message: new OutgoingMessage(stored, expiryNow(this.clock, stored), 'chunk') };
     } catch (error) {
       // A corrupt record must not block the records after it.

@@ -5,7 +5,8 @@ import { encodeStoredMessage } from './stored-message.js';
 export const UNREACHABLE_END = Number.MAX_SAFE_INTEGER as Offset;
 
 /**
- * The record that fences a message shard (shard-appender.ts). It is an expired QoS 0 message, so every reader skips it.
+ * The record that fences a message shard (shard-appender.ts), and stands in for an erased message (operations/erasure).
+ * It is an expired QoS 0 message, so every reader skips it.
  */
 export const FENCE_RECORD: AppendRecord = {
   payload: encodeStoredMessage({

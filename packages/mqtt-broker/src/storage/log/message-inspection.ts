@@ -13,7 +13,7 @@ import {
   type StoredRecord,
 } from '@robustmq/storage-adapter';
 import { MqttError } from '../../protocol/errors.js';
-import type { Message } from '../../protocol/message.js';
+import { isErased, type Message } from '../../protocol/message.js';
 import { OutgoingMessage } from '../../protocol/outgoing-message.js';
 import type { StoredAt } from './message-position.js';
 import { StoredMessage } from './stored-message.js';
@@ -128,6 +128,7 @@ export class PageBuilder<Extra extends object> {
   }
 
   add(message: OutgoingMessage, extra: Extra): void {
+    if (isErased(message)) return;
     const { topicName, qos, retain, properties, publisherId, publishedAtMs, expiresAtMs } = message;
     const payloadBytes = message.payload.length;
     const payload = Buffer.from(message.payload.subarray(0, this.#limits.payloadBytesMax));

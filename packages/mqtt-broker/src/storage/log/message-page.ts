@@ -9,14 +9,14 @@ export interface ReadMessage {
   readonly message: OutgoingMessage;
 }
 
-/** Returns undefined for a corrupt record. */
+/** Returns undefined for a corrupt record and for a fence record. */
 type Decode = (record: StoredRecord) => ReadMessage | undefined;
 
 /** The records of one read. Each is decoded once, when the first of the page's readers needs it. */
 export class PageRecords {
   readonly #records: readonly StoredRecord[];
   readonly #decode: Decode;
-  readonly #decoded: (ReadMessage | 'corrupt' | undefined)[];
+  readonly #decoded: (ReadMessage | 'skipped' | undefined)[];
 
   constructor(records: readonly StoredRecord[], decode: Decode) {
     this.#records = records;
@@ -38,9 +38,9 @@ export class PageRecords {
     for (let index = this.#indexOf(from); index < end; index++) {
       if (filters !== undefined) index = this.#nextMatch(index, end, filters);
       if (index === end) return;
-      const decoded = this.#decoded[index] ?? this.#decode(at(this.#records, index)) ?? 'corrupt';
+      const decoded = this.#decoded[index] ?? this.#decode(at(this.#records, index)) ?? 'skipped';
       this.#decoded[index] = decoded;
-      if (decoded !== 'corrupt') yield decoded;
+      if (decoded !== 'skipped') yield decoded;
     }
   }
 

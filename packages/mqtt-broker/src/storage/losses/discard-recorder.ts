@@ -137,6 +137,11 @@ export class DiscardRecorder {
     return this.#nextWrite;
   }
 
+  /** Once it is closed, discards are only counted. */
+  get isClosed(): boolean {
+    return this.#closed.signal.aborted;
+  }
+
   close(): void {
     this.#timer?.cancel();
     this.#closed.abort();

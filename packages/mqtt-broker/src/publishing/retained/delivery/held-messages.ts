@@ -11,6 +11,7 @@
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { isErased } from '../../../protocol/message.js';
 import { expiryNow, type OutgoingMessage } from '../../../protocol/outgoing-message.js';
 import type { QueueEnd } from '../../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../../sessions/delivery/delivery-stats.js';
@@ -342,6 +343,7 @@ export class HeldMessages {
     const { clock, stats } = this.#deps;
     const { openPort: port, delivery, clientId } = this.#session;
     const { message, terms } = entry;
+    if (isErased(message)) return;
     message.ageTo(expiryNow(clock, message));
     if (port === undefined || port.isLeaving) {
       if (needsQueue(entry)) stats.discards.record({ queue: clientId, cause: 'sessionEnded' });

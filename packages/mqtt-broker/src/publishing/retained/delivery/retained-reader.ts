@@ -25,6 +25,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
+import { isErased } from '../../../protocol/message.js';
 import { expiryNow, OutgoingMessage } from '../../../protocol/outgoing-message.js';
 import type { SubscriptionGrant } from '../../../sessions/delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../../../sessions/delivery/delivery-stats.js';
@@ -503,7 +504,7 @@ export class RetainedReader {
     const held = sequencers.of(session)?.held;
     // If the store already has a held message or its successor, send the oldest held one: the others follow it live.
     const heldChange = held?.oldestChangeOf(topicName);
-    if (heldChange !== undefined && heldChange.publishedAtMs <= stored.publishedAtMs) {
+    if (heldChange !== undefined && !isErased(heldChange) && heldChange.publishedAtMs <= stored.publishedAtMs) {
       return isExcludedByNoLocal(session, subscription, heldChange) || heldChange.payload.length === 0
         ? 'done'
         : this.#send(session, terms, heldChange);

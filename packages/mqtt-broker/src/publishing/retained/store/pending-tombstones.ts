@@ -41,6 +41,10 @@ export class PendingTombstones {
     return this.#topics.size >= TOPICS_MAX;
   }
 
+  has(topicName: string): boolean {
+    return this.#topics.has(topicName);
+  }
+
   record(removal: Removal): void {
     assert(!this.isFull, 'pending removals must stay bounded');
     this.#topics.set(removal.topicName, removal);

@@ -22,7 +22,7 @@ import { ageOf, expiryAgeOf, rebased, retentionAgeOf } from '@robustmq/stdx/cloc
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
-import { type ShardDescription, StorageError } from '@robustmq/storage-adapter';
+import { parseOffset, type ShardDescription, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import { clientKind } from '../../../access/client-kinds.js';
 import { isAlarm, PRESENCE } from '../../../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../../../cluster/retained-write-barrier.js';
@@ -259,6 +259,10 @@ export class RetainedStore {
     return this.#trie.size - this.#memoryOnlyTopics.size;
   }
 
+  get id(): ShardId {
+    return this.#shard.id;
+  }
+
   /** Memory used by all retained messages and their topics, in bytes. */
   get bytes(): number {
     return this.#bytes;
@@ -381,7 +385,12 @@ export class RetainedStore {
   }
 
   onBrokersChanged(): void {
-    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#flushDeferred(change);
+    if (this.#deps.hasPeers()) this.writeDeferred();
+  }
+
+  /** Starts the writes that storeLater() has put off. */
+  writeDeferred(): void {
+    for (const change of this.#deferred.takeAll()) this.#flushDeferred(change);
   }
 
   /** Turns a deferred change into an ordinary write. It has QoS 0, so a failure is reported to nobody. */
@@ -401,9 +410,66 @@ export class RetainedStore {
 
   /** Removes the topic's retained message, whoever published it. Resolves when the removal is stored. */
   remove({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): Promise<void> {
-    if (!this.#hasMessageOrWrite(topicName)) return Promise.resolve();
+    return this.#hasMessageOrWrite(topicName) ? this.#writeRemoval({ topicName, qos }) : Promise.resolve();
+  }
+
+  #writeRemoval({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): Promise<void> {
     const publishedAtMs = this.nextTimestamp({ topicName, qos });
     return this.#write({ topicName, publishedAtMs, qos, retained: undefined, origin: '' });
+  }
+
+  /** Returns the records that are their topic's message. Errors: StorageError. */
+  async currentOf(records: readonly KeyedRecord[]): Promise<KeyedRecord[]> {
+    this.writeDeferred(); // until a change is stored, a restart would bring back the message that it replaces
+    await this.settled();
+    if (this.#shard.isShared) await this.#shard.caughtUp();
+    return records.filter((record) => this.#isCurrent(record));
+  }
+
+  /** An expired message stays in the shard until its tombstone is written. */
+  #isCurrent({ key, payload }: KeyedRecord): boolean {
+    return this.#trie.get(key)?.equals(payload) ?? this.#tombstones.has(key);
+  }
+
+  /**
+   * Removes these very messages, and none that replaces one of them. A conditional append would starve while peers write.
+   * So a message that a peer stores just before its topic's tombstone is stored again. Errors: StorageError.
+   */
+  async removeRecords(records: readonly KeyedRecord[]): Promise<void> {
+    const from = this.#shard.mirroredTo;
+    const current = records.filter((record) => this.#isCurrent(record));
+    const replaced = current.filter(({ key }) => this.#writesByTopic.has(key));
+    const removed = new Set(current.flatMap(({ key }) => (this.#writesByTopic.has(key) ? [] : key)));
+    await Promise.all(Array.from(removed, (topicName) => this.#writeRemoval({ topicName, qos: 1 })));
+    if (this.#shard.isShared)
+      for (const message of await this.#lastBeforeTombstones(removed, from)) await this.#storeIfAbsent(message);
+    if (replaced.length > 0 && (await this.currentOf(replaced)).length > 0)
+      throw new StorageError('UNAVAILABLE', 'the write that replaces a retained message has failed');
+  }
+
+  /** Returns the messages from an offset on that the tombstones of this broker have removed from these topics. */
+  async #lastBeforeTombstones(topicNames: ReadonlySet<string>, start: number): Promise<Message[]> {
+    const { end } = this.#shard;
+    const last = new Map<string, Buffer>();
+    const removed = new Map<string, Buffer | undefined>();
+    for (let from = parseOffset(start); topicNames.size > 0 && from < end; ) {
+      const { records, next } = await this.#deps.storage.read(this.id, { from });
+      for (const { key = '', payload, offset } of records) {
+        if (offset >= end || !topicNames.has(key)) continue;
+        if (payload.length === 0) removed.set(key, last.get(key));
+        last.set(key, payload);
+      }
+      from = next;
+    }
+    return [...removed.values()].flatMap((bytes) => (bytes?.length ? new StoredMessage(bytes) : []));
+  }
+
+  async #storeIfAbsent(message: Message): Promise<void> {
+    do await this.#shard.caughtUp();
+    while (
+      !this.#hasMessageOrWrite(message.topicName) &&
+      (await this.#writeIfCurrent([changeOf(message)])) === 'overtaken'
+    );
   }
 
   #hasMessageOrWrite(topicName: string): boolean {
@@ -560,12 +626,11 @@ export class RetainedStore {
 
   /** Starts the round trip of a later settledSoon(), now or `after` that promise. Returns undefined if it needs none. Never rejects. */
   beginCatchUp(after?: Promise<unknown>): Promise<BarrierOutcome> | undefined {
-    return this.#shard.isShared
-      ? (after?.then(() => this.#catchUp()) ?? this.#catchUp()).catch(() => 'some')
-      : undefined;
+    return this.#shard.isShared ? (after?.then(() => this.catchUp()) ?? this.catchUp()).catch(() => 'some') : undefined;
   }
 
-  async #catchUp(): Promise<BarrierOutcome> {
+  /** Resolves when the trie has every change so far, of all peers or of those that are reachable. Errors: StorageError. */
+  async catchUp(): Promise<BarrierOutcome> {
     const [outcome] = await Promise.all([this.#peerChangesApplied(), this.#writesByTopic.size > 0 && this.settled()]);
     return outcome;
   }
@@ -576,7 +641,7 @@ export class RetainedStore {
    */
   async settledSoon(begun?: Promise<BarrierOutcome>): Promise<'all' | 'some'> {
     if (!this.#shard.isShared && this.#writesByTopic.size === 0) return 'all';
-    const isKnown = begun?.then((peers) => (peers === 'all' ? peers : this.#catchUp())) ?? this.#catchUp();
+    const isKnown = begun?.then((peers) => (peers === 'all' ? peers : this.catchUp())) ?? this.catchUp();
     const outcome = await waitAtMost(this.#deps.clock, SUBSCRIBERS_WAIT_MS, isKnown).catch(() => 'late');
     return outcome === 'done' ? 'all' : 'some';
   }
@@ -609,7 +674,7 @@ export class RetainedStore {
     this.#state = 'closed';
     this.#sweep.close();
     this.#tombstones.close();
-    for (const change of this.#deferred.takeAll()) this.#flushDeferred(change);
+    this.writeDeferred();
     return this.#shard.stopRetriesAndDrain();
   }
 
