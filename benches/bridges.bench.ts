@@ -1,7 +1,8 @@
-// Measures how a bridge sends the backlog that was queued while its target was unreachable.
+// Measures how a bridge sends the backlog that was queued while its target was unreachable, and how it reads payloads.
 
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
+import { measurePayloadJobs } from './bridge-payloads.js';
 import { installWithPg, startDatabase, startKafka, type Target } from './bridge-targets.js';
 import { Broker, type BrokerKind, LAUNCHER, mosquitto, robustmq } from './brokers.js';
 import { CountingBroker } from './counting-broker.js';
@@ -21,11 +22,18 @@ const ROWS = {
 
 const topic = (index: number) => `b/${index % 1000}`;
 
-export async function run({ quick, rounds, scratch, earlier }: BenchContext): Promise<Report> {
+export async function run(context: BenchContext): Promise<Report> {
+  const { scenarios = context.earlier ? ['backlog'] : ['backlog', 'payloads'] } = context;
+  pinToClientCore();
+  const backlog = scenarios.includes('backlog') ? await measureBacklogs(context) : undefined;
+  const payloads = scenarios.includes('payloads') ? await measurePayloadJobs(context) : undefined;
+  return { ...backlog, markdown: [backlog?.markdown, payloads].filter(Boolean).join('\n\n') };
+}
+
+async function measureBacklogs({ quick, rounds, scratch, earlier }: BenchContext): Promise<Report> {
   const sizes = quick ? QUICK : FULL;
   const samples = new Samples(ROWS, rounds);
   const remotePort = await freePort();
-  pinToClientCore();
   for (const [kind, round] of interleave(senders(remotePort, earlier), rounds)) {
     const remote = new CountingBroker(remotePort);
     await attempt(kind.name, async () => {

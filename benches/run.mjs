@@ -32,7 +32,7 @@ const SECTIONS = {
   journal: 4,
   meta: 4,
   operations: 45,
-  bridges: 4,
+  bridges: 20,
   kafka: 3,
   cores: 20,
   load: 3,
