@@ -66,7 +66,7 @@ function sparkplug(metrics: number, messages: number): Job {
       alias: String(alias),
       timestamp,
       datatype: DOUBLE,
-      doubleValue: (index + alias) / 8,
+      value: { $case: 'doubleValue', value: (index + alias) / 8 },
     }));
     return Buffer.from(Payload.encode({ timestamp, metrics: all } as Payload).finish());
   };
@@ -103,7 +103,9 @@ function pipelines(scratch: string): Pipeline[] {
     name: OURS,
     start: async ({ filter, table, columns, settings }, url) => {
       const templates = Object.entries(columns).map(([name, value]) => `columns.${name}=\${${value}}`);
-      const bridge = [`url=${url}`, `out=${filter}`, `table=${table}`, ...templates].map((one) => `bridges.remote.${one}`);
+      const bridge = [`url=${url}`, `out=${filter}`, `table=${table}`, ...templates].map(
+        (one) => `bridges.remote.${one}`,
+      );
       const all = [`streams.data.filter=${filter}`, ...bridge, ...settings];
       return { broker: await Broker.start(robustmq(all, launcher)), others: [] };
     },
@@ -156,7 +158,12 @@ async function rowsPerCpuSecond(job: Job, pipeline: Pipeline, database: Postgres
 function conditionMicroseconds(count: number): number {
   const step = new PayloadStep(PayloadRules.of({ out: ['b/+'], when: WHEN }) as PayloadRules, () => {});
   const messages = Array.from({ length: 1000 }, (_, index) => ({
-    source: 'b/1', topic: 'b/1', wildcards: ['1'], retain: false, properties: {}, publishedAtMs: 0,
+    source: 'b/1',
+    topic: 'b/1',
+    wildcards: ['1'],
+    retain: false,
+    properties: {},
+    publishedAtMs: 0,
     payload: reading(index, 200),
   }));
   const run = () => {

@@ -45,13 +45,31 @@ export async function startNodeRed({ program }: Peer, flow: Flow, directory: str
     rows: [], aliases: new Map(), sparkplug: require(${library('sparkplug-payload')}).get('spBv1.0'),
     pool: new (require(${library('pg')}).Pool)({ connectionString: ${JSON.stringify(flow.databaseUrl)} }) }`;
   const settings = `uiHost: '127.0.0.1', uiPort: ${port}, httpAdminRoot: '/', flowFile: 'flows.json', telemetry: { enabled: false }`;
-  writeFileSync(join(directory, 'settings.js'), `module.exports = { ${settings}, functionGlobalContext: { state: ${state} } };`);
+  writeFileSync(
+    join(directory, 'settings.js'),
+    `module.exports = { ${settings}, functionGlobalContext: { state: ${state} } };`,
+  );
   const func = `const state = global.get('state'); const { rows } = state; ${flow.toRows}; ${insertInto(flow.table)}`;
-  const broker = { broker: '127.0.0.1', port: flow.brokerPort, clientid: 'flow', cleansession: false, protocolVersion: 4 };
+  const broker = {
+    broker: '127.0.0.1',
+    port: flow.brokerPort,
+    clientid: 'flow',
+    cleansession: false,
+    protocolVersion: 4,
+  };
   const nodes = [
     { id: 'tab', type: 'tab' },
     { id: 'broker', type: 'mqtt-broker', ...broker },
-    { id: 'in', z: 'tab', type: 'mqtt in', broker: 'broker', topic: flow.filter, qos: 1, datatype: 'buffer', wires: [['rows']] },
+    {
+      id: 'in',
+      z: 'tab',
+      type: 'mqtt in',
+      broker: 'broker',
+      topic: flow.filter,
+      qos: 1,
+      datatype: 'buffer',
+      wires: [['rows']],
+    },
     { id: 'rows', z: 'tab', type: 'function', func, outputs: 0, wires: [] },
   ];
   writeFileSync(join(directory, 'flows.json'), JSON.stringify(nodes));

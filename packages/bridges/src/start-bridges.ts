@@ -346,7 +346,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         isDraining,
         qos0,
         // What it remembers belongs to one connection. Otherwise a change that is sent again would equal itself.
-        step: rules && new PayloadStep(rules, () => bridge.stats.changeResets++),
+        step: rules && new PayloadStep(rules, () => bridge.stats.changeResets++, reading.out.filters),
       };
       if (urls.every(isBrokerUrl))
         return await MqttSession.open(

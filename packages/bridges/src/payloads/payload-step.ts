@@ -42,11 +42,11 @@ export class PayloadStep {
   readonly #rules: PayloadRules;
   readonly #last: LastValues | undefined;
 
-  /** `onReset` is called whenever `changed` forgets all values. */
-  constructor(rules: PayloadRules, onReset: () => void) {
+  /** `onReset` is called whenever `changed` forgets all values. `filters` may add those of a former backlog. */
+  constructor(rules: PayloadRules, onReset: () => void, filters: readonly string[] = rules.filters) {
     this.#rules = rules;
     this.#last = rules.changed && new LastValues(onReset);
-    this.sparkplug = rules.isDecoded ? new SparkplugReader(rules.filters) : undefined;
+    this.sparkplug = rules.isDecoded ? new SparkplugReader(filters) : undefined;
   }
 
   /** A message that is out of order counts as a change, and so does the next one of its topic. */

@@ -8,6 +8,7 @@ import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { BridgeError } from '../errors.js';
 import { CERTIFICATES_PREFIX, type Certificate, type SparkplugReader } from '../payloads/sparkplug-reader.js';
 import type { LocalBroker } from '../queue/local-session.js';
+import { RECALL_MS } from '../sparkplug/sparkplug-decoder.js';
 
 export interface CertificateReaderDeps {
   readonly broker: LocalBroker;
@@ -62,5 +63,35 @@ export async function followCertificates(
   follow().catch((cause: unknown) => signal.aborted || onError(unreadable(cause)));
 }
 
-const unreadable = (cause: unknown): BridgeError =>
-  new BridgeError('UNREACHED', `the stream of ${ALL} cannot be read: ${errorMessage(cause)}`, { cause });
+/**
+ * Shows the decoder the births just before a checkpoint. An edge node can send a birth and data in one millisecond, and
+ * only the stream has their order. Errors: UNREACHED.
+ */
+export async function recallBirths(
+  sparkplug: SparkplugReader,
+  { filter, offset }: { readonly filter: string; readonly offset: number },
+  { broker, clock, signal }: CertificateReaderDeps,
+): Promise<void> {
+  const read = (from: 'earliest' | Date | { readonly position: number }) =>
+    broker.consume(filter, { from, until: 'now', include: 'active', signal });
+  const timeAt = async (from: Parameters<typeof read>[0]): Promise<number | undefined> => {
+    for await (const { publishedAtMs } of read(from)) return publishedAtMs;
+    return undefined;
+  };
+  const slice = new SharedTimeSlice(clock);
+  try {
+    const firstMs = await timeAt({ position: offset });
+    if (firstMs === undefined) return;
+    const sinceMs = Math.max(firstMs - RECALL_MS, (await timeAt('earliest')) ?? firstMs);
+    sparkplug.recall(filter, [], sinceMs);
+    for await (const stored of read(new Date(sinceMs))) {
+      if (stored.position >= offset) return;
+      await slice.visit([stored], (message) => sparkplug.recall(filter, [message], sinceMs));
+    }
+  } catch (cause) {
+    throw unreadable(cause, filter);
+  }
+}
+
+const unreadable = (cause: unknown, filter: string = ALL): BridgeError =>
+  new BridgeError('UNREACHED', `the stream of ${filter} cannot be read: ${errorMessage(cause)}`, { cause });
