@@ -1,12 +1,13 @@
 // A randomized test of every kind of bridge, with filters that overlap streams, streams that change, expiring messages,
 // rejections, key conflicts, outages and kills. The sinks are the real ones. One invariant holds for all:
 //
-//   An accepted message is delivered, queued, a dead letter, or a recorded discard.
+//   An accepted message is delivered, queued, skipped by its rule, a dead letter, or a recorded discard.
 //
 // A message is accepted if a route matches it, and it has QoS 1 or is in a stream. Further:
 //
 //   - Only an expired message is discarded, and no expired message is delivered.
 //   - A database gets a stream's message once.
+//   - With the payload step, no change is lost, and nothing that it must skip or refuse is delivered.
 
 import { topicMatches } from '@robustmq/mqtt-broker/client/internal';
 import { at } from '@robustmq/stdx/at';
@@ -17,12 +18,14 @@ import { MemoryKafka } from './memory-kafka.js';
 import { MemoryPostgres } from './memory-postgres.js';
 import { idsIn, payloadOf } from './payload-ids.js';
 import { kafkaTarget, Uplink, webhookTarget } from './slow-targets.js';
+import { STATES, STEP_SETTINGS, StepModel } from './step-model.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
 const STEPS = 24;
 const TOPICS = ['t/a/1', 't/a/2', 't/b/1', 't/c/1'];
 const FILTERS = [['t/#'], ['t/+/1'], ['t/+/1', 't/a/#'], ['t/a/#', 't/+/1'], ['t/+/1', '+/a/+']];
 const STREAMS = [[], ['a t/a/#'], ['a t/a/#', 'b t/b/#'], ['a t/a/1', 'b t/b/#'], ['all t/#']];
+const LAST_TOPIC = 't/last/1';
 const REFUSED = 'refused $refused/#';
 const EXPIRY_SECONDS = 3;
 /** An interval is rounded up to seconds, and arrivals are polled each second. */
@@ -104,12 +107,14 @@ class Accounts {
   readonly accepted = new Map<string, Accepted>();
   readonly #two: TwoBrokers;
   readonly #target: Target;
+  readonly #model: StepModel | undefined;
   /** When each message first arrived. */
   readonly #arrivedMs = new Map<string, number>();
   /** The discards that earlier instances of the edge have recorded. */
   #earlierDiscards = 0;
 
-  constructor(two: TwoBrokers, target: Target) {
+  constructor(two: TwoBrokers, target: Target, model: StepModel | undefined) {
+    this.#model = model;
     this.#two = two;
     this.#target = target;
   }
@@ -145,7 +150,11 @@ class Accounts {
     const queued = isDrained ? 0 : await this.#two.edge.running.admin.bridges.queuedFor('$bridge/cloud');
     const where = (test: (message: Accepted, id: string) => boolean) =>
       [...this.accepted].flatMap(([id, message]) => (test(message, id) ? id : []));
-    const isOpen = (id: string) => !this.#arrivedMs.has(id) && !letters.has(id);
+    const isSeen = (id: string) => this.#arrivedMs.has(id) || letters.has(id);
+    const skippable = this.#model?.skippable(isSeen);
+    const isOpen = (id: string) => !isSeen(id) && !skippable?.has(id);
+    const forbidden = this.#model?.forbidden.filter((id) => this.#arrivedMs.has(id)) ?? [];
+    if (forbidden.length > 0) return `${forbidden.join()} have passed the step`;
     const open = where((_, id) => isOpen(id));
     const unexpired = where(({ expiresAtMs }, id) => isOpen(id) && expiresAtMs > this.#two.clock.now());
     if (unexpired.length > queued) return `${unexpired.join()} are unaccounted for, with ${queued} queued`;
@@ -160,7 +169,7 @@ class Accounts {
 }
 
 /** Resolves with the violated invariant, or undefined. */
-export async function runAccountingHistory(seed: number): Promise<string | undefined> {
+export async function runAccountingHistory(seed: number, { hasStep = false } = {}): Promise<string | undefined> {
   const prng = createPrng(seed);
   const filters = oneOf(prng, FILTERS);
   const engine = { streams: [...oneOf(prng, STREAMS), REFUSED] };
@@ -172,15 +181,22 @@ export async function runAccountingHistory(seed: number): Promise<string | undef
   const world: World = { two, health: 'up' };
   const start = at(TARGETS, seed % TARGETS.length);
   const target = await start(world);
-  await two.startBridge({ out: filters.map((filter) => `${filter} -> all`), ...target.settings }, target.deps);
-  const accounts = new Accounts(two, target);
+  const model = hasStep ? new StepModel(oneOf(prng, STEP_SETTINGS)) : undefined;
+  const stepSettings = model && { ...model.settings, ...(start === mqtt && { retain: false }) };
+  const out = filters.map((filter) => `${filter} -> all`);
+  await two.startBridge({ out, ...target.settings, ...stepSettings }, target.deps);
+  const accounts = new Accounts(two, target, model);
   await accounts.pass(1);
   let count = 0;
   const publish = async (topicName: string, qos: 0 | 1, messageExpiryInterval?: number) => {
     const id = String(++count);
     const expiry = messageExpiryInterval === undefined ? {} : { messageExpiryInterval };
-    await two.edge.broker.publish({ topicName, payload: payloadOf(id), qos, ...expiry });
     const isInStream = engine.streams.some((stream) => topicMatches(at(stream.split(' '), 1), topicName));
+    if (model && qos === 0 && !isInStream) return; // it may be lost, and has no order with the others
+    const mayExpire = messageExpiryInterval !== undefined;
+    const state = model && topicName !== LAST_TOPIC ? oneOf(prng, STATES) : 'fault';
+    const payload = model?.publish(topicName, { id, state, mayExpire }, payloadOf(id)) ?? payloadOf(id);
+    await two.edge.broker.publish({ topicName, payload, qos, ...expiry });
     const expiresAtMs = two.clock.now() + 1000 * (messageExpiryInterval ?? Number.POSITIVE_INFINITY);
     if ((qos > 0 || isInStream) && filters.some((filter) => topicMatches(filter, topicName)))
       accounts.accepted.set(id, { isInStream, expiresAtMs });
@@ -210,10 +226,10 @@ export async function runAccountingHistory(seed: number): Promise<string | undef
   }
   if (violation === undefined) {
     setHealth('up');
-    await publish('t/last/1', 1); // an accepted message ends a hold
+    await publish(LAST_TOPIC, 1); // an accepted message ends a hold
     await accounts.pass(SETTLE_SECONDS.target);
     violation = await accounts.violation({ isDrained: true, isOnce });
   }
   await Promise.all([two.bridge.close(), two.advance(60_000)]); // requests in flight need the clock to end
-  return violation && `${start.name}: ${violation}`;
+  return violation && `${start.name}${model ? ` with ${Object.keys(model.settings)}` : ''}: ${violation}`;
 }

@@ -59,6 +59,7 @@ it.each(Array.from({ length: 24 }, (_, n) => n + 5))(
   'history %i of overlapping streams, expiry and conflicts accounts for every message',
   async (seed) => {
     expect(await runAccountingHistory(seed)).toBe(undefined);
+    expect(await runAccountingHistory(seed, { hasStep: true })).toBe(undefined);
   },
   60_000,
 );

@@ -10,6 +10,7 @@ import { hasPostgres, PostgresServer } from '../../../packages/storage-adapter/t
 import { skipAloud } from '../../../packages/storage-adapter/test/servers.js';
 import { cleanUp, cleanups, connect, connectToAny, received } from '../src/clients.js';
 import { launcherOf, PREVIOUS_RELEASE } from '../src/earlier-server.js';
+import { EdgeNode } from '../src/edge-node.js';
 import { eventually, until } from '../src/eventually.js';
 import { ExampleProject } from '../src/example-project.js';
 import { installWith } from '../src/installed-program.js';
@@ -20,7 +21,10 @@ import { ServingTogether } from '../src/serving-together.js';
 import { TcpProxy, type WireState } from '../src/tcp-proxy.js';
 
 const PAGE = 'docs/plants.md';
-const [TABLE = '', CENTRE = '', PLANT = ''] = blocksIn(repositoryRoot, PAGE)
+const [TABLE = '', CENTRE = '', PLANT = '', PLANT_STREAM = '', METRICS = '', HISTORIAN = ''] = blocksIn(
+  repositoryRoot,
+  PAGE,
+)
   .filter(({ language }) => ['sql', 'toml'].includes(language))
   .map(({ text }) => text);
 const NODES = [1, 2, 3];
@@ -75,13 +79,22 @@ class Plant {
     this.#options = options;
   }
 
-  static async setUp(name: string, password: string, addresses: readonly string[], env = {}): Promise<Plant> {
+  static async setUp(
+    name: string,
+    password: string,
+    addresses: readonly string[],
+    env = {},
+    settings = PLANT,
+  ): Promise<Plant> {
     const links = await Promise.all(addresses.map((address) => TcpProxy.open(Number(address.split(':')[1]))));
     cleanups.push(() => Promise.all(links.map((link) => link.close())));
     const urls = JSON.stringify(links.map(({ port }) => `mqtt://127.0.0.1:${port}`));
     const cwd = join(directory, name);
     await mkdir(cwd);
-    await writeFile(join(cwd, 'robust-server.toml'), PLANT.replaceAll('plant1', name).replace(/\["mqtts:.*\]/, urls));
+    await writeFile(
+      join(cwd, 'robust-server.toml'),
+      settings.replaceAll('plant1', name).replace(/\["mqtts:.*\]/, urls),
+    );
     const options = { cwd, env: { ROBUSTMQ_BRIDGES__CENTRE__PASSWORD: password, ...env } };
     await eventually(() => run(typed('bridges check centre'), options), { intervalMs: 1000 }); // each node learns of the user
     const plant = new Plant(name, links, { ...options, args: typed('start').slice(1), dataPath: join(cwd, 'data') });
@@ -101,6 +114,10 @@ class Plant {
     );
     await machine.subscribeAsync(`commands/${this.name}/press`, { qos: 1 });
     this.#running = { server, machine };
+  }
+
+  async url(): Promise<string> {
+    return `mqtt://${(await this.#running?.server.ready())?.mqtt}`;
   }
 
   async kill(): Promise<void> {
@@ -244,6 +261,73 @@ if (!hasPostgres) skipAloud('plants and a centre', 'PostgreSQL is not installed'
     await reader.subscribeAsync('$replay/earliest/readings/plant1/#', { qos: 1 });
     const payloads = await stored.until((all) => new Set(all).size === one.readings.length);
     expect(payloads.length).toBeGreaterThan(one.readings.length); // the centre did get repeats
+  }, 600_000);
+
+  it('the historian has each Sparkplug metric once, although aliases change, links fail and servers are killed', async () => {
+    await database.ask(METRICS);
+    const cluster = await ServingTogether.prepare(NODES);
+    cleanups.push(() => cluster[Symbol.asyncDispose]());
+    await Promise.all(NODES.map((node) => cluster.run(node, {}, { launcher })));
+    const rules = `[mqtt.acl]\nrules = ["allow publish spBv1.0/\${claim.plant}/#", "allow subscribe commands/#"]\n`;
+    await writeFile(join(directory, 'cluster.toml'), rules + HISTORIAN.replace(/postgres:[^"]*/, databaseUrl));
+    await run(['config', 'apply', 'cluster.toml', '--yes', '--data-path', cluster.pathOf(1)]);
+    const password = (await run([...typed('users add plant1'), '--data-path', cluster.pathOf(1)])).trim();
+    const runsBridge = (node: number) =>
+      cluster.serverOf(node).lines.some(({ msg }) => msg === 'a bridge is connected');
+    await until(() => NODES.some(runsBridge));
+    const victim = NODES.find(runsBridge) ?? 0;
+    const addresses = [victim, ...NODES.filter((node) => node !== victim)].map((node) => cluster.mqtt.get(node) ?? '');
+    const settings = PLANT_STREAM + PLANT.replace(/^out = .*/m, 'out = ["spBv1.0/plant1/#"]');
+    const plant = await Plant.setUp('plant1', password, addresses, {}, settings);
+    const edge = new EdgeNode('plant1');
+    cleanups.push(async () => edge.stop());
+    const rows = async () =>
+      (await database.ask(
+        `SELECT device, event, name, coalesce(text, number::text) AS value, time FROM metrics WHERE name IS NOT NULL`,
+      )) as unknown as typeof edge.published;
+    const arrival = (count = edge.published.length) =>
+      until(async () => (await rows()).length >= count, { intervalMs: 300 });
+    /** Data, a rebirth with other aliases, and more data, all in one tick of the edge node. */
+    const burst = () => {
+      edge.publishData(20);
+      edge.publishBirths();
+      edge.publishData(20);
+    };
+    await edge.connect(await plant.url());
+    burst();
+    await arrival();
+
+    // The centre stores a burst whose acknowledgements are lost, so it gets the old data again after the rebirth.
+    plant.setLinks('one-way');
+    burst();
+    await arrival();
+    plant.setLinks('refused');
+    burst();
+    // An edge node publishes at QoS 0, so the plant must be seen to have stored everything before it is killed.
+    const reader = await connect(await plant.url(), { reconnectPeriod: 0 });
+    reader.on('error', () => {});
+    const stored = received(reader);
+    await reader.subscribeAsync('$replay/earliest/spBv1.0/#', { qos: 1 });
+    await stored.until((all) => all.length === edge.messages);
+    await plant.kill();
+    edge.stop();
+    await plant.start();
+    await edge.connect(await plant.url());
+    burst();
+    const before = (await rows()).length;
+    plant.setLinks('open');
+    await arrival(before + 1);
+    burst();
+    await cluster.end(victim, 'SIGKILL');
+    edge.publishData(20);
+    await arrival();
+    edge.publishData(1);
+    await arrival();
+
+    const sorted = (all: typeof edge.published) => all.map((one) => JSON.stringify(one)).sort();
+    expect(sorted(await rows())).toEqual(sorted(edge.published));
+    const survivor = NODES.find((node) => node !== victim) ?? 0;
+    expect(await run(['bridges', 'list', '--data-path', cluster.pathOf(survivor)])).not.toContain('dead letter');
   }, 600_000);
 
   const earlier = hasPostgres ? launcherOf(PREVIOUS_RELEASE) : undefined;

@@ -27,6 +27,7 @@ await runSeeds(async ({ seed }) => {
     (await runFailoverHistory(seed)) ??
     (await runRetainedHistory(seed)) ??
     (await runAccountingHistory(seed)) ??
+    (await runAccountingHistory(seed, { hasStep: true })) ??
     (await runSiteHistories(seed));
   const violation = await all().catch((error: unknown) => String(error));
   return { seed, trace: 0, simulatedMs: 0, faults: {}, violation };
