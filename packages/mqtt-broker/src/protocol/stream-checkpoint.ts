@@ -14,13 +14,24 @@ export interface StreamCheckpoint {
 /** Storage indexes records by its own clock, which may lag the broker's clock. */
 const CLOCK_SKEW_MS = 10_000;
 
+/** A start at the message of a checkpoint. If that was erased, the reader yields an empty message in its place. */
+export interface CheckpointStart extends Pick<StreamCheckpoint, 'last'> {
+  readonly position: number;
+}
+
+/** Whether a stand-in with this shard and append time has replaced the message. It keeps nothing else of it. */
+export const standsInFor = (
+  last: NonNullable<StreamCheckpoint['last']>,
+  standIn: { readonly shard: number; readonly timestampMs: number },
+): boolean => standIn.shard === last.shard && Math.abs(standIn.timestampMs - last.publishedAtMs) <= CLOCK_SKEW_MS;
+
 interface StreamEntry {
   readonly position: number;
   readonly publishedAtMs: number;
 }
 
 /** Reads the messages that match a filter, up to the current log end. */
-type ReadStream = (filter: string, from: Date | { readonly position: number }) => AsyncIterable<StreamEntry>;
+type ReadStream = (filter: string, from: Date | CheckpointStart) => AsyncIterable<StreamEntry>;
 
 /**
  * @internal Returns the offset at which the reader resumes in the filter's current stream. If the checkpoint belongs to
@@ -31,7 +42,7 @@ export async function resumeOffset(
   { filter, read }: { readonly filter: string; readonly read: ReadStream },
 ): Promise<number | undefined> {
   if (next === 0) return next;
-  const found = await first(read(filter, { position: next - 1 }), () => true).catch((error: unknown) => {
+  const found = await first(read(filter, { position: next - 1, last }), () => true).catch((error: unknown) => {
     if (error instanceof MqttError && error.code === 'POSITION_OUT_OF_RANGE') return undefined;
     throw error;
   });

@@ -154,6 +154,21 @@ describe('streams and the shared log', () => {
       expect(await resumeOffset(checkpoint, { filter: 'data/#', read })).toBe(offset + 1);
     }
   });
+
+  it('do not repeat the messages that have the time of an erased checkpoint, unless it is of another stream', async () => {
+    const test = await fixture.start(WITH_STREAM);
+    const publishedAtMs = test.clock.wallTime();
+    for (const who of ['other', 'other', 'acme'])
+      await test.broker.publish({ topicName: `data/${who}/1`, payload: who, qos: 1 });
+    await fixture.erase('data/acme/#');
+    const read = (filter: string, from: Date | { position: number }) =>
+      test.broker.consume(filter, { from, until: 'now' });
+    const resume = (last: { shard: number; publishedAtMs: number }) =>
+      resumeOffset({ next: 3, last }, { filter: 'data/#', read });
+    expect(await resume({ shard: 1, publishedAtMs })).toBe(3);
+    expect(await resume({ shard: 2, publishedAtMs })).toBe(0);
+    expect(await resume({ shard: 1, publishedAtMs: publishedAtMs - 60_000 })).toBe(0);
+  });
 });
 
 describe('a message in flight at a disconnect', () => {

@@ -27,6 +27,7 @@ import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
 import type { StoredAt } from '../../storage/log/message-position.js';
 import type { MessageShards } from '../../storage/log/message-shards.js';
 import type { DiscardRecorder } from '../../storage/losses/discard-recorder.js';
+import { recallFromBridges } from './bridge-copies.js';
 import type { ErasurePlan, ErasureStep } from './erasure-types.js';
 import { type MemoryCopiesDeps, visitCopies } from './memory-copies.js';
 import { MessageSelector, type SelectedMessage } from './message-selector.js';
@@ -147,6 +148,7 @@ export class ErasureParticipant {
     await nextTurn(clock); // the pages that have just been read reach their readers
     const selector = new MessageSelector(request.plan);
     const counts = await this.#eraseCopies(selector, new NeededBirths(request.births));
+    await recallFromBridges(this.#deps);
     this.#forgetDiagnostics(selector, request.plan);
     // What these writes store is erased in the next round. refresh() waits for an import of dead letters.
     await Promise.all([deadLetters.settled(), groupCoordinator.savesSettled(), queueLetters.refresh()]);
