@@ -113,7 +113,12 @@ export class MemoryClient implements ClientTransport {
     }));
     const { responses } = await this.request(
       Fetch,
-      { maxWaitMs, minBytes: 1, maxBytes, topics: [{ topic, topicId: options.topicId, partitions }] },
+      {
+        maxWaitMs,
+        minBytes: options.minBytes ?? 1,
+        maxBytes,
+        topics: [{ topic, topicId: options.topicId, partitions }],
+      },
       version,
     );
     return responses
@@ -152,6 +157,7 @@ interface FetchOptions {
   readonly topicId?: string | undefined;
   readonly version?: number;
   readonly maxWaitMs?: number;
+  readonly minBytes?: number;
   readonly maxBytes?: number;
   readonly partitionMaxBytes?: number;
 }
