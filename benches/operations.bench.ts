@@ -10,6 +10,7 @@ const SUBJECTS: Readonly<Record<string, () => Promise<{ run(context: BenchContex
   'http-publish': () => import('./operations/http-publish.js'),
   metadata: () => import('./operations/metadata.js'),
   replay: () => import('./operations/replay.js'),
+  erasure: () => import('./operations/erasure.js'),
   'share-groups': () => import('./operations/share-groups.js'),
 };
 

@@ -38,6 +38,11 @@ const STORED_MESSAGES: Samples = {
     return { input: { clientId: 'reader' } };
   },
   listStreams: withStream({}),
+  deleteMessages: async (api) => {
+    const input = { topicFilter: 'gone/#' };
+    const { body } = await api.call({ method: 'POST', path: '/messages/delete' }, input, { dryRun: true });
+    return { input: { ...input, ...body.confirmWith } };
+  },
   getStream: withStream({ name: 'logs' }),
   listStreamMessages: withStream({ name: 'logs', order: 'desc' }),
 };

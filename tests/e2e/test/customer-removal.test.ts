@@ -1,29 +1,20 @@
-// Removes a customer as the manual says, and searches the data directories for its messages. Mostly waits.
+// Erases a customer's own stream as the manual says, and searches the data directories for its messages. Mostly waits.
 
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { eventually } from '../src/eventually.js';
+import { filesWith } from '../src/files-with.js';
 import { blocksIn, commandsIn } from '../src/manual.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 afterEach(cleanUp);
 
-const PAGE = 'docs/teams.md';
+const PAGE = 'docs/reference/erasure.md';
 const NODES = [1, 2, 3];
 const OTHER_STREAM = '[streams.other]\nfilter = "other/#"\n';
-
-async function filesWith(text: string, directory: string) {
-  const found: string[] = [];
-  for (const name of await readdir(directory, { recursive: true })) {
-    // A directory, a socket or a file that was just deleted has no content.
-    const content = await readFile(join(directory, name)).catch(() => Buffer.alloc(0));
-    if (content.includes(text)) found.push(name);
-  }
-  return found;
-}
 
 it("ten minutes after a customer's removal, no node has a payload of its stream", async () => {
   const cluster = await ServingTogether.start(NODES);
@@ -35,7 +26,8 @@ it("ten minutes after a customer's removal, no node has a payload of its stream"
     return stdout;
   };
   const typed = (start: string) => {
-    const line = commandsIn(repositoryRoot, PAGE).find((one) => one.startsWith(`robust-server ${start}`)) ?? '';
+    const lines = [PAGE, 'docs/teams.md'].flatMap((page) => commandsIn(repositoryRoot, page));
+    const line = lines.find((one) => one.startsWith(`robust-server ${start}`)) ?? '';
     return run(line.replaceAll("'", '').split(' ').slice(1));
   };
   const apply = async (streams: string) => {

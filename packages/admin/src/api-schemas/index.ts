@@ -45,6 +45,7 @@ export {
 export { type ErrorCode, Payload, Preview, ProblemDetails, Result, Role, UnreachableNode } from './common-fields.js';
 export { BrokerConfig, ConfigHistory, ConfigRevision, ConfigRevisionFile } from './config-revisions.js';
 export { Diagnosis, DiagnosisCheck } from './diagnosis.js';
+export { Erasure, ErasurePreview } from './erasure.js';
 export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-stream.js';
 export { BrokerEvent, EventList, EventType } from './events.js';
 export { FaultTolerance } from './fault-tolerance.js';

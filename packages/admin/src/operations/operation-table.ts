@@ -11,6 +11,7 @@ import { lossOperations } from './data-losses.js';
 import { deadLetterOperations } from './dead-letters.js';
 import { decommissionNode } from './decommission.js';
 import { getDiagnosis } from './diagnosis.js';
+import { deleteMessages } from './erasure.js';
 import { listEvents } from './events.js';
 import { getFaultTolerance } from './fault-tolerance.js';
 import { journalOperations } from './journal.js';
@@ -59,6 +60,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   getDiagnosis,
   ...retainedMessageOperations,
   ...storedMessageOperations,
+  deleteMessages,
   ...watchedTopicOperations,
   ...userOperations,
   ...accessRuleOperations,

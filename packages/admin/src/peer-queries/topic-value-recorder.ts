@@ -1,5 +1,6 @@
 // Records the numeric values of recently viewed topics, so that a chart has a day of history even without a stream.
 
+import { topicMatches } from '@robustmq/mqtt-broker/client/internal';
 import type { RunningBroker } from '@robustmq/mqtt-broker/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
@@ -63,6 +64,11 @@ export class TopicValueRecorder {
     const steps = known.number.allSteps(nowMs).map((step) => ({ ...step, atMs: step.atMs - lagMs }));
     const skippedMs = known.skippedMs === undefined ? undefined : known.skippedMs - lagMs;
     return { sinceMs: known.sinceMs - lagMs, nowMs: nowMs - lagMs, skippedMs, steps };
+  }
+
+  /** Drops the series of the matching topics, whose values come from erased messages. */
+  forget(topicFilter: string): void {
+    for (const [key, { topic }] of [...this.#series]) if (topicMatches(topicFilter, topic)) this.#series.delete(key);
   }
 
   #read({ topicName, payload }: Message): void {

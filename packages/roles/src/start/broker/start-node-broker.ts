@@ -65,7 +65,8 @@ export async function startNodeBroker(
     const serving = await plan.onListening(broker);
     const isInJournal = node.config.storage.type === 'journal';
     const replicas = isInJournal ? cachedReplicaCounter(meta.client, clock) : async () => undefined;
-    instance.serving = { ...serving, broker, startedMs: clock.wallTime(), replicas };
+    const erasureDelays = async () => (await deps.storage.checkErasure([])).delayedNodes;
+    instance.serving = { ...serving, broker, startedMs: clock.wallTime(), replicas, erasureDelays };
     instance.reloadable.push({ renew: () => broker.settings.reloadFiles(), files: () => broker.files });
     checks.bind('listeners', () => healthOf(broker, node, plan.options, serving.processes?.stats));
     checks.bind('quotas', () => reportQuotas(broker, node));
