@@ -5,7 +5,8 @@ import { DashboardFixture } from './dashboard-fixture.js';
 it('the bridges of all nodes form one list, each with its problem', async () => {
   const cloud = { name: 'cloud', state: 'connected', behindMs: 0, acknowledgedMs: 12, refused: 0 } as const;
   const erp = { name: 'erp', state: 'held', nextMs: 5000, why: 'status 404', behindMs: 70_000, refused: 3 } as const;
-  await using api = await DashboardFixture.start({ nodes: 2, bridges: [[erp], [cloud]] });
+  const counts = { sentMessagesSinceStart: 7, skippedMessagesSinceStart: 5 };
+  await using api = await DashboardFixture.start({ nodes: 2, bridges: [[{ ...erp, ...counts }], [cloud]] });
   await api.logIn();
   expect((await api.ask('/bridges')).body).toEqual({
     items: [
@@ -17,6 +18,7 @@ it('the bridges of all nodes form one list, each with its problem', async () => 
         retryInMs: 5000,
         lastError: 'status 404',
         oldestQueuedMessageAgeMs: 70_000,
+        ...counts,
         rejectedMessagesSinceStart: 3,
       },
     ],

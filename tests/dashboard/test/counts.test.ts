@@ -128,6 +128,13 @@ inBrowser('a bridge', () => {
     webhook.state.status = 200;
     await publish('orders/new', 'fine');
     await eventually(() => expect(webhook.state.accepted).toContain('fine'));
+    const { sentMessagesSinceStart: sent } = await eventually(async () => {
+      const bridge = await operator.api('GET', '/bridges/erp');
+      expect(bridge).toMatchObject({ oldestQueuedMessageAgeMs: 0, skippedMessagesSinceStart: 0 });
+      return bridge;
+    });
+    const counts = page.getByRole('row', { name: /^erp/ }).locator('td.num');
+    await eventually(async () => expect(await counts.allTextContents()).toEqual([String(sent), '0', '25']));
   });
 
   test('that reads a stream is shown with it, and with the user of the plant that publishes', async () => {

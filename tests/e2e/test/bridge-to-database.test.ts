@@ -148,7 +148,7 @@ if (!hasPostgres) skipAloud('a bridge to PostgreSQL', 'it is not installed');
     await setStandby('');
 
     await start();
-    await listed(/lag 0 s {2}1 rejected {2}\d+ repeats? skipped/);
+    await listed(/lag 0 s {2}\d+ sent {2}1 refused {2}\d+ repeats? not inserted/);
     await database.ask('ALTER TABLE readings DROP CONSTRAINT small');
     expect(await command('bridges', 'resend', 'history')).toContain('resends 2 dead letters');
     await waitFor('readings WHERE n = 100');

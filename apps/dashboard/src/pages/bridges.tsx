@@ -10,7 +10,19 @@ import { useWholeList } from '../data/use-polling.js';
 import { duration, formatInteger } from '../format.js';
 import { BridgeActions, WaitingDeadLetters } from './bridge-actions.js';
 
-const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
+type BridgeColumn = Column<Bridge | OrphanedBridgeQueue>;
+
+/** The cell is empty for an orphaned queue, and for a count that the node's release does not report. */
+const countColumn = (name: string, countOf: (bridge: Bridge) => number | undefined): BridgeColumn => ({
+  name,
+  isNumeric: true,
+  cell: (row) => {
+    const count = 'status' in row ? countOf(row) : undefined;
+    return count !== undefined && formatInteger(count);
+  },
+});
+
+const COLUMNS: readonly BridgeColumn[] = [
   { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
   { name: 'State', cell: (row) => ('status' in row ? <BridgeState bridge={row} /> : <OrphanState queue={row} />) },
   {
@@ -18,6 +30,9 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
     cell: ({ oldestQueuedMessageAgeMs }) =>
       oldestQueuedMessageAgeMs < 1000 ? 'none' : duration(oldestQueuedMessageAgeMs),
   },
+  countColumn('Sent', (bridge) => bridge.sentMessagesSinceStart),
+  countColumn('Skipped', (bridge) => bridge.skippedMessagesSinceStart),
+  countColumn('Refused', (bridge) => bridge.rejectedMessagesSinceStart),
   { name: 'Dead letters', cell: (row) => 'status' in row && <WaitingDeadLetters bridge={row} /> },
   { name: 'Node', cell: ({ nodeId }) => withHost(nodeId) },
 ];
@@ -26,7 +41,7 @@ export function Bridges(): JSX.Element {
   const polled = useWholeList<BridgeList>('/bridges', 2_000);
   const { items = [], orphanedQueues = [], problems = [] } = polled.data ?? {};
   const rows = [...items, ...orphanedQueues];
-  const actions: (typeof COLUMNS)[number] = {
+  const actions: BridgeColumn = {
     cell: (row) => 'status' in row && <BridgeActions bridge={row} onChange={polled.refetch} />,
   };
   return (
@@ -34,10 +49,17 @@ export function Bridges(): JSX.Element {
       <h1 class="unseen">Bridges</h1>
       <PolledSection title="Bridges" polled={polled}>
         <DataTable
+          class="stack data bridges"
           columns={hasRole('operate') ? [...COLUMNS, actions] : COLUMNS}
           items={rows}
           keyOf={({ name }) => name}
         />
+        {items.length > 0 && (
+          <p class="after dim">
+            The counts begin when the node starts. Skipped messages were left out by <code>when</code>,{' '}
+            <code>changed</code> or <code>decode</code>. Refused ones became dead letters.
+          </p>
+        )}
         {problems.map(({ message }) => (
           <p key={message} class="after lost-t">
             <Message text={message} />
@@ -67,13 +89,12 @@ function BridgeState({ bridge }: { bridge: Bridge }): JSX.Element {
   const { status, retryInMs = 0, lastError, busyTopic } = bridge;
   const counts = [
     ['Held', bridge.heldMessages],
-    ['Rejected since the start', bridge.rejectedMessagesSinceStart],
     ['Waiting at QoS 0', bridge.waitingQos0Messages],
     ['Dropped at QoS 0', bridge.droppedQos0MessagesSinceStart],
-    ['Repeats skipped', bridge.duplicateMessagesSinceStart],
+    ['Repeats not inserted', bridge.duplicateMessagesSinceStart],
     ['Dropped as loops', bridge.loopedMessagesSinceStart],
     ['Expired', bridge.expiredMessagesSinceStart],
-    ['Skipped retained topics', bridge.skippedRetainedTopicCount],
+    ['Retained topics not synchronized', bridge.skippedRetainedTopicCount],
   ] as const;
   const retry = `retrying in ${duration(retryInMs)}`;
   return (

@@ -61,6 +61,18 @@ export const BRIDGE_SHORTFALL = {
   skippedRetainedTopics: z.array(z.string()).optional().describe('Up to 10 of the skipped topics.'),
 };
 
+/** A node of 0.15.0 reports neither. */
+export const BRIDGE_COUNTS = {
+  sentMessagesSinceStart: z
+    .number()
+    .optional()
+    .describe('The messages that the target has acknowledged since the node started.'),
+  skippedMessagesSinceStart: z
+    .number()
+    .optional()
+    .describe('The messages that `when`, `changed` or `decode` has left out since the node started. They are no loss.'),
+};
+
 export const Bridge = z.object({
   name: z.string().describe('The name in the configuration: `[bridges.NAME]`.'),
   nodeId: nodeId.describe('The node that runs the bridge.'),
@@ -72,7 +84,10 @@ export const Bridge = z.object({
   retryInMs: z.number().optional(),
   lastError: z.string().optional(),
   oldestQueuedMessageAgeMs,
-  rejectedMessagesSinceStart: z.number().describe('The messages that the target has rejected since the node started.'),
+  ...BRIDGE_COUNTS,
+  rejectedMessagesSinceStart: z
+    .number()
+    .describe('The messages that the target, or the bridge for their payload, has refused since the node started.'),
   ...BRIDGE_SHORTFALL,
 });
 export type Bridge = z.infer<typeof Bridge>;

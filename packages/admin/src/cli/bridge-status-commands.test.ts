@@ -30,12 +30,14 @@ it('names bridges that no node runs, as on a partitioned node', () => {
   expect(allBridges({ answers: [] }, [])).toEqual([]);
 });
 
-it('names the command that ends a hold, a busy topic, and skipped repeats', () => {
+it('names the command that ends a hold, a busy topic, and repeats', () => {
   const erp = { name: 'erp', state: 'held', nextMs: 2000, why: 'status 400', behindMs: 0, refused: 20 } as const;
   const more = { heldMessages: 9, busyTopic: 'a/door', duplicateMessagesSinceStart: 4 };
   const [row] = allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [{ ...erp, ...more }] }] }, []);
   expect(row?.item).toMatchObject(more);
-  expect(row?.line).toMatch(/wait behind "a\/door" {2}4 repeats skipped {2}status 400 {2}9 held: `bridges reject erp`/);
+  expect(row?.line).toMatch(
+    /wait behind "a\/door" {2}4 repeats not inserted {2}status 400 {2}9 held: `bridges reject erp`/,
+  );
 });
 
 it('shows what a target lacks besides the queue', () => {
@@ -49,8 +51,22 @@ it('shows what a target lacks besides the queue', () => {
   };
   const cloud = { name: 'cloud', state: 'connected', behindMs: 0, refused: 0, ...shortfall } as const;
   const line =
-    'cloud  connected  lag 0 s  5 waiting at QoS 0  7 dropped at QoS 0  2 dropped as loops  3 expired  1 retained topic skipped: "a b"';
+    'cloud  connected  lag 0 s  5 waiting at QoS 0  7 dropped at QoS 0  2 dropped as loops  3 expired  1 retained topic not synchronized: "a b"';
   expect(allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [cloud] }] }, [])).toMatchObject([
     { item: shortfall, line },
+  ]);
+});
+
+it('counts the sent, skipped and refused messages, of which a node of 0.15.0 reports only the last', () => {
+  const earlier = { name: 'cloud', state: 'connected', behindMs: 0, refused: 3 } as const;
+  const current = { ...earlier, name: 'erp', sentMessagesSinceStart: 1, skippedMessagesSinceStart: 2 };
+  const rows = allBridges({ answers: [{}], bridges: [{ node: 1, bridges: [earlier, current] }] }, []);
+  expect(rows.map(({ line }) => line)).toEqual([
+    'cloud  connected  lag 0 s  3 refused',
+    'erp  connected  lag 0 s  1 sent  2 skipped  3 refused',
+  ]);
+  expect(rows.map(({ item }) => item)).toMatchObject([
+    { sentMessagesSinceStart: undefined, skippedMessagesSinceStart: undefined, rejectedMessagesSinceStart: 3 },
+    { sentMessagesSinceStart: 1, skippedMessagesSinceStart: 2, rejectedMessagesSinceStart: 3 },
   ]);
 });

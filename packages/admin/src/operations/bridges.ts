@@ -26,6 +26,8 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   retryInMs: bridge.nextMs,
   lastError: bridge.why,
   oldestQueuedMessageAgeMs: bridge.behindMs,
+  sentMessagesSinceStart: bridge.sentMessagesSinceStart,
+  skippedMessagesSinceStart: bridge.skippedMessagesSinceStart,
   rejectedMessagesSinceStart: bridge.refused,
   deadLetters: bridge.deadLetters,
   waitingQos0Messages: bridge.waitingQos0Messages,
