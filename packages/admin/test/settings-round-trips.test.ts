@@ -69,7 +69,7 @@ const FILTERS = ['#', 'acme/#', 'payroll/#', 'news', `\${username}/#`, `\${claim
 
 /** Secrets, earlier forms, and what needs a certificate, a key server or another kind of target. */
 const NOT_DRAWN =
-  /^(bridges\.NAME\.(password|headers|ca|cert|key|alpn|server_name|preset|batch|concurrency|table|columns)|mqtt\.topics\.(streams|share_groups)|kafka\.partitions|mqtt\.auth\.jwt\.jwks_url)$/;
+  /^(bridges\.NAME\.(password|headers|when|changed|schema|decode|ca|cert|key|alpn|server_name|preset|batch|concurrency|table|columns)|mqtt\.topics\.(streams|share_groups)|kafka\.partitions|mqtt\.auth\.jwt\.jwks_url)$/;
 
 /** The values of the settings whose type and default suggest none. */
 const choicesOf = ({ address, jwt, passwordFile }: Services): Record<string, readonly unknown[]> => ({

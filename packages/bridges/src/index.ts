@@ -6,6 +6,7 @@ export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contrac
 export { type Routed, TopicRoutes } from './contract/topic-routes.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
 export { registerBridgeMetrics } from './metrics.js';
+export { StepTrial, type TrialMessage, type TrialOutcome } from './payloads/step-trial.js';
 export { columnWarnings } from './postgres/column-mapping.js';
 export type { LocalBroker } from './queue/local-session.js';
 export {

@@ -1,7 +1,7 @@
 // The `bridges` commands.
 
 import { type AdminCommand, localCommand, serverCommand } from './command-definition.js';
-import { CONFIG_FLAGS, JSON_FLAG, PREVIEW_FLAGS } from './config-flags.js';
+import { JSON_FLAG, PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';
 
 const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the former name of the bridge' } as const;
@@ -19,15 +19,28 @@ export const bridgeCommands: readonly AdminCommand[] = [
     examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
     run: async (flags, context) => (await import('./bridge-status-commands.js')).listBridges(flags, context),
   }),
-  localCommand({
+  serverCommand({
     typed: 'bridges check <name>',
-    about: 'test the connection and the permissions on the target, without sending messages',
+    about: 'test the connection to the target, or with --from the payload settings, without sending messages',
     args: NAME_ARG,
-    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+    flags: {
+      from: {
+        type: 'string',
+        describe: 'count the stored messages that would be sent, skipped and refused, since 14:00, 2h or earliest',
+      },
+      file: {
+        type: 'string',
+        describe: "with --from: the file that has the bridge, such as one for `config apply`; default: the node's own",
+      },
+    },
     examples: [
       { typed: 'bridges check cloud --config robust-server.toml', does: 'test a bridge before starting the server' },
+      { typed: 'bridges check alarms --from 24h', does: 'try an edited condition before the reload' },
     ],
-    run: async ({ name }, context) => (await import('./bridge-status-commands.js')).testBridge(name, context),
+    run: async ({ from, ...flags }, context) =>
+      from === undefined
+        ? (await import('./bridge-status-commands.js')).testBridge(flags, context)
+        : (await import('./try-bridge-step.js')).tryBridgeStep({ ...flags, from }, context),
   }),
   serverCommand({
     typed: 'bridges retry <name>',

@@ -1,6 +1,6 @@
 // `bridges list` and `bridges check`.
 
-import { EXIT_CODES, type ExitCode, RuntimeError, secretAdvice } from '@robustmq/node-runtime';
+import { type Config, EXIT_CODES, type ExitCode, RuntimeError, secretAdvice } from '@robustmq/node-runtime';
 import {
   clusterBridgeProblems,
   clusterOrphans,
@@ -88,15 +88,25 @@ async function originWarnings(name: string, { client, load }: CommandContext): P
   return running?.originHint === undefined ? [] : [`warning: the running bridge ${running.originHint}`];
 }
 
+export interface CheckFlags extends RemoteFlags {
+  readonly name: string;
+  readonly file?: string | undefined;
+}
+
 /** Errors: USAGE for an unknown name. */
-export async function testBridge(name: string, context: CommandContext): Promise<ExitCode> {
+export function bridgeIn({ bridges }: Config, name: string): Config['bridges'][string] {
+  const settings = Object.hasOwn(bridges, name) ? bridges[name] : undefined;
+  if (settings !== undefined) return settings;
+  const known = Object.keys(bridges).join(', ') || 'none';
+  throw new RuntimeError('USAGE', `bridge ${name} not found in the configuration; configured bridges: ${known}`);
+}
+
+/** Errors: USAGE, CONFIG_INVALID. */
+export async function testBridge({ name, url, file }: CheckFlags, context: CommandContext): Promise<ExitCode> {
   const { load, result, remark } = context;
-  const { bridges } = (await withStoredConfig(load())).config;
-  const settings = bridges[name];
-  if (settings === undefined) {
-    const known = Object.keys(bridges).join(', ') || 'none';
-    throw new RuntimeError('USAGE', `bridge ${name} not found in the configuration; configured bridges: ${known}`);
-  }
+  if ((url ?? file) !== undefined)
+    throw new RuntimeError('USAGE', '--url and --file require --from: test the connection on a node, without them');
+  const settings = bridgeIn((await withStoredConfig(load())).config, name);
   if (settings.url.length === 0)
     throw new RuntimeError('CONFIG_INVALID', `this command lacks the URL: ${secretAdvice(`bridges.${name}.url`)}`);
   const { connectOnce } = await import('@robustmq/bridges');
