@@ -1,7 +1,7 @@
 // `bridges check --from`: runs the payload settings of a file over stored messages. The step runs in this process, on
 // what `streams read` would print, so the caller learns nothing that it may not read, and the server applies nothing.
 
-import { StepTrial, type TrialMessage, type TrialOutcome } from '@robustmq/bridges';
+import type { StepTrial, TrialMessage, TrialOutcome } from '@robustmq/bridges';
 import { covers, intersectionOf, overlaps } from '@robustmq/mqtt-broker/client/internal';
 import {
   type LoadedConfig,
@@ -50,7 +50,7 @@ export async function tryBridgeStep(flags: CheckFlags & { readonly from: string 
   const { config } = await editedSettings(flags, { ...context, warn });
   const settings = bridgeIn(config, name);
   await checkBridges({ ...config, bridges: { [name]: settings } });
-  const trial = new StepTrial(settings);
+  const trial = new (await import('@robustmq/bridges')).StepTrial(settings);
   if (trial.filters.length === 0) throw new RuntimeError('USAGE', `${name} has no "out" routes, so it sends nothing`);
 
   const { items: all } = await context.client.call(storedMessageOperations.listStreams, { limit: 1000 });
