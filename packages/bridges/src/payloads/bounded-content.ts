@@ -19,9 +19,16 @@ export class BoundedContent extends PayloadContent {
 
   protected override parse(text: string): unknown {
     const json = super.parse(text);
-    if (text.length <= 2 * DEPTH_MAX || !isTooDeep(this.bytes)) return json;
+    if (countOf('{', text) + countOf('[', text) <= DEPTH_MAX || !isTooDeep(this.bytes)) return json;
     throw new PayloadError(`the payload is nested more than ${DEPTH_MAX} levels deep`);
   }
+}
+
+/** Counts up to just beyond the limit. A search is several times faster than a loop over the bytes. */
+function countOf(bracket: string, text: string): number {
+  let count = 0;
+  for (let at = text.indexOf(bracket); at >= 0 && count <= DEPTH_MAX; at = text.indexOf(bracket, at + 1)) count++;
+  return count;
 }
 
 function isTooDeep(json: Buffer): boolean {

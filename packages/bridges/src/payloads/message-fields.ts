@@ -26,8 +26,9 @@ export type Placeholder =
   | { readonly kind: 'wildcard'; readonly index: number };
 
 export const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-/** Matches a number whose digits or exponent may not fit in a double. */
-const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
+/** Matches a number whose digits or exponent may not fit in a double. V8 searches far more slowly with `{15}`. */
+const LONG_NUMBERS = [new RegExp(`\\d${'[\\d.]'.repeat(15)}`), /\d[eE][+-]?\d{3}/];
+const hasLongNumber = (text: string): boolean => LONG_NUMBERS.some((pattern) => pattern.test(text));
 /**
  * Long numbers are parsed as strings and marked with a U+0000 prefix. That character cannot occur in a PostgreSQL
  * string.
@@ -90,7 +91,7 @@ export class PayloadContent implements Content {
 
   exactTextAt(find: (json: unknown) => unknown): string | undefined {
     const { json, text } = this; // validate first: the replacement makes some invalid JSON valid
-    this.#exactJson ??= LONG_NUMBER.test(text) ? JSON.parse(text.replace(STRING_OR_NUMBER, markIfLong)) : json;
+    this.#exactJson ??= hasLongNumber(text) ? JSON.parse(text.replace(STRING_OR_NUMBER, markIfLong)) : json;
     const value = find(this.#exactJson);
     return value === undefined ? undefined : JSON.stringify(value).replace(MARKED_NUMBER, '$1');
   }
@@ -105,7 +106,7 @@ export class PayloadContent implements Content {
 }
 
 const markIfLong = (token: string): string =>
-  LONG_NUMBER.test(token) && !token.startsWith('"') ? `"\\u0000${token}"` : token;
+  hasLongNumber(token) && !token.startsWith('"') ? `"\\u0000${token}"` : token;
 
 /** The terminator or the padding of a C string, and a byte-order mark, are not part of the text. */
 function textOf(payload: Buffer): string {

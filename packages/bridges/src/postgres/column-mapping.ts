@@ -69,13 +69,14 @@ export class ColumnMapping {
 
   #row(source: RowSource, types: readonly number[]): string {
     try {
-      const values = this.#values.map(({ name, value, bytes }, index) => {
+      let row = '';
+      for (const [index, { name, value, bytes }] of this.#values.entries()) {
         const type = types[index] ?? 0;
         const json = convertTimes((type === BYTEA ? bytes : value)(source) ?? 'null', type);
-        if (typeof json === 'string') return `${name}:${json}`;
-        throw new PayloadError(`the value for the column ${name} ${json.problem}`);
-      });
-      return `{${values.join(',')}}`;
+        if (typeof json !== 'string') throw new PayloadError(`the value for the column ${name} ${json.problem}`);
+        row += `${index === 0 ? '' : ','}${name}:${json}`;
+      }
+      return `{${row}}`;
     } catch (error) {
       throw error instanceof PayloadError
         ? error

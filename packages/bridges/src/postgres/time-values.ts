@@ -16,6 +16,8 @@ const ELEMENT_TYPES: ReadonlyMap<number, number> = new Map([
   [1185, WITH_ZONE],
 ]);
 
+/** The most common value, which timestamptz reads by itself. */
+const ISO_DATE = /^"\d{4}-/;
 const NUMBER = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?$/;
 /** Seconds, milliseconds, microseconds or nanoseconds. From 2001 to 2286, the number of digits shows the unit. */
 const UNIX_TIME = /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d*))?$/;
@@ -53,7 +55,7 @@ const UNKNOWN_ZONE = {
 /** Returns the JSON of a column value with its instants in ISO 8601. Values of other column types are unchanged. */
 export function convertTimes(json: string, columnType: number): string | Problem {
   const type = ELEMENT_TYPES.get(columnType) ?? columnType;
-  if (!TIME_TYPES.has(type)) return json;
+  if (!TIME_TYPES.has(type) || (type === WITH_ZONE && ISO_DATE.test(json))) return json;
   let problem: Problem | undefined;
   const converted = json.replace(STRING_OR_NUMBER, (token) => {
     const text = (token.startsWith('"') ? String(JSON.parse(token)) : token).trim();
