@@ -13,6 +13,7 @@ export * from './binary-search.js';
 export * from './bounded-queue.js';
 export * from './brand.js';
 export * from './buffer-slab-allocator.js';
+export * from './bulk-pacer.js';
 export * from './bulk-transfer.js';
 export * from './byte-progress-reporter.js';
 export * from './byte-reader.js';

@@ -10,6 +10,7 @@
 //   - An erased record keeps its offset and timestamp. A gap could move the log start past a reader.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { BulkPacer } from '@robustmq/stdx/internal/bulk-pacer';
 import { pause } from '@robustmq/stdx/pause';
 import { StorageError } from '@robustmq/storage-adapter';
 import { assertErasable, countReclaimable, type EraseRequest } from '@robustmq/storage-adapter/internal';
@@ -118,7 +119,7 @@ export class RecordEraser {
   /** Compactor.merge() returns silently if it has changed nothing, so the result is verified here. */
   async #rewrite(handle: ShardHandle, input: MergeInput): Promise<void> {
     const { log } = handle;
-    const { compactor, disks, spareBytesOf } = this.#deps;
+    const { clock, compactor, disks, spareBytesOf } = this.#deps;
     const { segments } = input;
     const remains = () => segments.some((segment) => log.segments.includes(segment));
     if (!remains()) return; // trimmed meanwhile
@@ -126,7 +127,8 @@ export class RecordEraser {
       throw new StorageError('DISK_FULL', `too little space is free to rewrite a segment of shard ${log.id}`);
     if (!segments.every((segment) => disks.isDoneWith(segment))) await disks.flush();
     try {
-      if (segments.every((segment) => compactor.canMerge(segment))) await compactor.merge(handle, input);
+      if (segments.every((segment) => compactor.canMerge(segment)))
+        await compactor.merge(handle, { ...input, pacer: new BulkPacer(clock) });
     } catch (error) {
       if (remains()) throw error;
     }

@@ -12,6 +12,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import type { BulkPacer } from '@robustmq/stdx/internal/bulk-pacer';
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { encodeRecord, recordBytes } from '../batch/batch-encoder.js';
 import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from '../batch/batch-format.js';
@@ -48,6 +49,8 @@ export interface MergeInput {
   readonly isUnneeded?: (offset: number) => boolean;
   /** Segments without a needed record, which are not read. */
   readonly skipped?: readonly Segment[];
+  /** Default: full speed. */
+  readonly pacer?: BulkPacer;
   /** Selects kept records whose payload, key and tags are replaced with this payload. */
   readonly standIn?: { readonly payload: Uint8Array; readonly replaces: (offset: number) => boolean };
 }
@@ -70,13 +73,13 @@ export class SegmentMerger {
    * leftover files, including the temporary one.
    */
   async merge({ name, files }: MergedFile, input: MergeInput): Promise<Segment> {
-    const { segments, isUnneeded, skipped = [] } = input;
+    const { segments, isUnneeded, skipped = [], pacer } = input;
     const { indexIntervalBytes } = this.#deps;
     const first = at(segments, 0);
     const last = at(segments, segments.length - 1);
     const isNext = (segment: Segment, i: number) => i === 0 || segment.baseOffset >= at(segments, i - 1).endOffset;
     assert(segments.every(isNext), 'segments are merged in order');
-    const survey = await this.#survey(isUnneeded ? [last] : segments, { isByKey: !isUnneeded });
+    const survey = await this.#survey(isUnneeded ? [last] : segments, { isByKey: !isUnneeded, pacer });
     const { producers } = survey;
     assert(isUnneeded !== undefined || skipped.length === 0, 'a merge by key reads every segment');
     const isKept = recordFilter(input, survey);
@@ -86,7 +89,7 @@ export class SegmentMerger {
     // Save the producer table in the opening batch, because the merge may drop the batches from which it was built.
     await output.begin(producers);
     for (const segment of segments.filter((one) => one === last || !skipped.includes(one)))
-      for await (const { header, batch } of this.#batchesOf(segment))
+      for await (const { header, batch } of this.#batchesOf(segment, pacer))
         if (header.kind === 'records') await output.add(header, liveRecords(header, batch, isKept, input.standIn));
     await output.finish();
     await files.syncAll();
@@ -102,13 +105,16 @@ export class SegmentMerger {
     return merged;
   }
 
-  async #survey(segments: readonly Segment[], { isByKey }: { readonly isByKey: boolean }): Promise<Survey> {
+  async #survey(
+    segments: readonly Segment[],
+    { isByKey, pacer }: { readonly isByKey: boolean; readonly pacer: BulkPacer | undefined },
+  ): Promise<Survey> {
     let lastOffset = -1;
     let producers = new StoredProducers(this.#deps.producersMax);
     const scan: KeyScan = async (visit) => {
       producers = new StoredProducers(this.#deps.producersMax);
       for (const segment of segments) {
-        for await (const { header, batch } of this.#batchesOf(segment)) {
+        for await (const { header, batch } of this.#batchesOf(segment, pacer)) {
           producers.take(header, batch);
           if (header.kind !== 'records') continue;
           for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
@@ -122,10 +128,11 @@ export class SegmentMerger {
     return { superseded, lastOffset, producers: producers.encode() };
   }
 
-  async *#batchesOf(segment: Segment): ReturnType<typeof readWholeSegment> {
+  async *#batchesOf(segment: Segment, pacer: BulkPacer | undefined): ReturnType<typeof readWholeSegment> {
     for await (const placed of readWholeSegment(segment, this.#deps)) {
       if (this.#deps.isStopped()) throw new JournalError('UNAVAILABLE', 'the journal is closing');
       yield placed;
+      if (pacer) await pacer.after(placed.batch.length);
     }
   }
 }

@@ -2,6 +2,7 @@
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
+import { BulkPacer } from '@robustmq/stdx/internal/bulk-pacer';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { parseOffset, type ShardStorage, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
 import { MqttError } from '../../protocol/errors.js';
@@ -39,9 +40,11 @@ export async function scanPart(
 ): Promise<number> {
   let from = start;
   let bytes = 0;
+  const pacer = new BulkPacer(clock);
   for (let end = to; from < end; await nextTurn(clock)) {
     const { records, next } = await readPage(storage, place.shard, from);
     const messages: ScannedMessage[] = [];
+    const bytesBefore = bytes;
     for (const record of records) {
       bytes += record.payload.length;
       const message = record.offset < end && mayMatchRecord(filters, record.payload) && decode(record, place);
@@ -49,6 +52,7 @@ export async function scanPart(
     }
     from = Math.min(next, end);
     if ((await onPage(messages)) === 'full') break;
+    await pacer.after(bytes - bytesBefore);
     if (bytes >= PART_BYTES)
       end = fileEnds === undefined ? from : Math.min(end, fileEnds.find((one) => one >= from) ?? end);
   }
