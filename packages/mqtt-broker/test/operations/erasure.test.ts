@@ -190,6 +190,18 @@ describe('a message in flight at a disconnect', () => {
     await fixture.drain(second);
     expect([...test.running.admin.sessions()].map(({ delivery }) => delivery.inflight)).toEqual([0]);
   });
+
+  it('is not recorded as expired when its subscription ends', async () => {
+    const test = await fixture.start();
+    const client = await test.connect({ clientId: 'device', ...PERSISTENT });
+    await client.subscribe('cmd/#', { qos: 1 });
+    await fixture.publish('cmd/acme', 'secret');
+    await fixture.erase('cmd/acme');
+    client.take();
+    await client.unsubscribe('cmd/#');
+    await test.advance(5_000);
+    expect(fixture.discards.map(({ cause }) => cause)).toEqual(['operator']);
+  });
 });
 
 describe('the page cache', () => {

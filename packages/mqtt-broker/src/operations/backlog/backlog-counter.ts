@@ -4,6 +4,7 @@
 import { at } from '@robustmq/stdx/at';
 import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
 import { forEachTimeSliced, SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
+import { isErased } from '../../protocol/message.js';
 import { expiryNow, type OutgoingMessage } from '../../protocol/outgoing-message.js';
 import { TopicTrie } from '../../sessions/routing/topic-trie.js';
 import { inspectRecords, type LogInspectionDeps, READ_RECORDS_MAX } from '../../storage/log/message-inspection.js';
@@ -130,7 +131,7 @@ export class BacklogCounter {
         if (page.isDeleted) unread.push({ from: next, to: page.next });
         next = page.next;
         for (const { message, offset } of page.records) {
-          if (message === undefined) continue;
+          if (message === undefined || isErased(message)) continue;
           const lists = unfiltered.length > 0 ? [unfiltered] : [];
           byFilter.collect(message.topicName, lists);
           if (clock.now() >= this.#deadlineMs) return stopAt(offset);

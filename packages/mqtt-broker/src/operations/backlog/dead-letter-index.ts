@@ -7,7 +7,7 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { bridgeClientId } from '../../access/bridge-client-id.js';
 import { BRIDGE_QUEUES_PREFIX } from '../../protocol/bridge-session-interface.js';
 import { isGroupDeadLetter } from '../../protocol/dead-letter-format.js';
-import type { Message } from '../../protocol/message.js';
+import { isErased, type Message } from '../../protocol/message.js';
 import type { StreamCheckpoint } from '../../protocol/stream-checkpoint.js';
 import { isCopy, subscriptionOf } from '../../share-groups/dead-letters/group-dead-letter.js';
 import type { CachedPageReader } from '../../storage/log/cached-page-reader.js';
@@ -69,7 +69,7 @@ export class DeadLetterIndex {
         if (indexed.next !== from) continue; // dropped meanwhile
         if (page.isDeleted) rangesOf(indexed, UNKNOWN).add(indexed.next, page.next);
         for (const { offset, message } of page.records)
-          if (message && !isCopy(message)) rangesOf(indexed, queueOf(message)).add(offset);
+          if (message && !isErased(message) && !isCopy(message)) rangesOf(indexed, queueOf(message)).add(offset);
         indexed.next = page.next;
         if (signal?.aborted) break;
         await nextTurn(clock);
