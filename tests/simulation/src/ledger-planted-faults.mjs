@@ -3,6 +3,7 @@
 import { vanished } from './violations.mjs';
 
 const BROKER = 'packages/mqtt-broker/src';
+const JOURNAL = 'packages/journal-engine/src';
 
 export const LEDGER_PLANTED_FAULTS = [
   {
@@ -125,5 +126,49 @@ export const LEDGER_PLANTED_FAULTS = [
     violations: [vanished('suspend')],
     file: `${BROKER}/sessions/delivery/send-publish.ts`,
     changes: [['assignment === undefined && port.isSuspended?.(message.topicName)', 'false']],
+  },
+  {
+    name: 'erasure-only-reclaims',
+    from: 930_000,
+    seconds: 1,
+    what: 'an erasure is an urgent compaction, which may skip records',
+    violations: [/^a read returns the erased /, /^\S+ was erased, and then delivered/, /^a file holds the erased /],
+    file: `${JOURNAL}/journal-shard-storage.ts`,
+    changes: [
+      [
+        'this.#engine.erase(shard, request, this.#own)',
+        "this.#engine.reclaim(shard, { bounds: request.bounds, examinedTo: request.to, urgency: 'urgent' }, this.#own)",
+      ],
+    ],
+  },
+  {
+    name: 'erasure-leaves-gaps',
+    from: 930_000,
+    seconds: 1,
+    what: 'an erasure drops the records, so that the log start can pass a reader',
+    violations: [/^the record of \S+ at \d+ has become a gap/, /^nothing justifies the cause retention/],
+    file: `${JOURNAL}/retention/record-eraser.ts`,
+    changes: [['isUnneeded, standIn });', 'isUnneeded: standIn.replaces, standIn });']],
+  },
+  {
+    name: 'erasure-keeps-cached-pages',
+    from: 930_000,
+    seconds: 1,
+    what: 'a broker delivers erased messages from its page cache',
+    violations: [/^\S+ was erased, and then delivered/],
+    file: `${BROKER}/operations/erasure/erasure-participant.ts`,
+    changes: [['reader.forgetErased(this.#endsOf(request));', '']],
+  },
+  {
+    name: 'fence-is-resent',
+    from: 930_000,
+    seconds: 1,
+    what: 'an erased QoS 2 message in flight is resent as a fence',
+    violations: [/^Error: \S+ has received a fence at QoS 2/],
+    file: `${BROKER}/storage/log/cached-page-reader.ts`,
+    changes: [
+      ['if (isErased(stored)) return undefined;', ''],
+      [' || (read !== undefined && isErased(read))', '', `${BROKER}/sessions/delivery/persistent-session-delivery.ts`],
+    ],
   },
 ];

@@ -73,6 +73,7 @@ const RESTARTED_MS = [1_500, 4_000, 10_000];
 const OF_EMBEDDED: readonly BrokerFault[] = ['kill', 'power loss', 'pause', 'long pause', 'no clients', 'no room'];
 /** The faults during which brokers may not reach each other. */
 const PARTING: readonly BrokerFault[] = ['pause', 'long pause', 'only clients', 'isolation', 'one-way cut'];
+const PARTITIONS: readonly BrokerFault[] = [...PARTING, 'no storage', 'no metadata', 'lost answers'];
 
 export class BrokerNemesis {
   readonly #deps: BrokerNemesisDeps;
@@ -248,9 +249,15 @@ export class BrokerNemesis {
     this.#calmSinceMs = Math.max(world.nowMs, stillUntilMs) + AFTER_MS;
   }
 
-  #strike(fault: BrokerFault): void {
-    const { prng, nodes, world, say } = this.#deps;
-    const node = prng.pick(nodes);
+  /** Cuts off or pauses a machine now, whichever faults the seed has. */
+  partition(machine: number): void {
+    const { prng, nodes, serving } = this.#deps;
+    const faults = serving === 'embedded' ? (['pause'] as const) : PARTITIONS;
+    this.#strike(prng.pick(faults), nodes.find(({ host }) => host.id === machine));
+  }
+
+  #strike(fault: BrokerFault, node = this.#deps.prng.pick(this.#deps.nodes)): void {
+    const { prng, world, say } = this.#deps;
     const forMs = 100 - Math.log(1 - prng.next()) * 3_000;
     this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
     world.note(node.host.id, fault.length);

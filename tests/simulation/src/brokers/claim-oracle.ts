@@ -22,6 +22,7 @@ export class ClaimOracle {
     const append = storage.append.bind(storage);
     const commit = storage.commitOffsets.bind(storage);
     const reclaim = storage.reclaimRecords.bind(storage);
+    const erase = storage.eraseRecords.bind(storage);
     storage.append = ((shard: ShardId, records: readonly AppendRecord[], options?: AppendOptions) => {
       const payloads = records.map(({ payload }) => Buffer.from(payload));
       const appended = append(shard, records, options);
@@ -40,6 +41,10 @@ export class ClaimOracle {
     storage.reclaimRecords = (shard, request) => {
       this.#check('a compaction', brokers(), shard, request.bounds);
       return reclaim(shard, request);
+    };
+    storage.eraseRecords = (shard, request) => {
+      this.#check('an erasure', [], shard, request.bounds); // it may delete what is claimed
+      return erase(shard, request);
     };
   }
 

@@ -21,6 +21,7 @@ import type { End, Fault } from './fault.js';
 import { FAULTS, type FaultName } from './faults.js';
 import type { Nemesis } from './nemesis.js';
 import { BACKUP_PATH } from './operator.js';
+import { filesIn } from './runtime/file-system.js';
 import type { SimProcess } from './runtime/machine.js';
 
 export type StartBroker = (options: BrokerOptions, deps: StartBrokerDeps) => Promise<RunningBroker>;
@@ -84,6 +85,20 @@ export class ClusterDeployment extends Deployment {
     this.#faults = undefined;
   }
 
+  partition({ host }: BrokerMachine): void {
+    const { nodes, run } = this.#cluster;
+    const node = nodes.find(({ machine }) => machine.address === host.id);
+    if (node === undefined) return;
+    const ms = this.deps.prng.pick(PACES.usual.durationsMs);
+    const isolate = async () => {
+      const end = await (FAULTS.isolation as Fault).begin(this.#nemesis.siteOf('isolation', node, ms));
+      await run.pause(ms);
+      end?.();
+    };
+    this.impairUntil(run.nowMs + ms);
+    isolate().catch(this.deps.run.violate);
+  }
+
   switchOn(): void {
     this.#writeSettings();
     for (const start of this.#starts.splice(0)) start();
@@ -130,6 +145,12 @@ export class ClusterDeployment extends Deployment {
       deletions = await new DeletionStore(meta).list('all');
     });
     return deletions;
+  }
+
+  files(): Iterable<readonly [string, Buffer]> {
+    return this.#cluster.nodes.flatMap(({ name, machine }) =>
+      filesIn(machine.disk.find(DATA_PATH)).map((file) => [name, file.read()] as const),
+    );
   }
 
   #writeSettings(): void {

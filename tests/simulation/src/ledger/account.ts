@@ -10,6 +10,8 @@ export interface Period {
 
 export interface Entry {
   readonly id: string;
+  /** Without the prefix of a delayed message. */
+  readonly topic: string;
   readonly sentMs: number;
   readonly isDelayed: boolean;
   /** Whether a share group may pass it to a clean member at QoS 2, with whose session it is then discarded. */
@@ -28,6 +30,8 @@ export interface Entry {
   isDeadLetter?: boolean;
   /** How often the restart of a replay may have queued it again. */
   replays?: number;
+  /** When an erasure succeeded that must have erased it. */
+  erasedMs?: number;
 }
 
 export interface DiscardEvent extends Period {

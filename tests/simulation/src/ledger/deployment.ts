@@ -82,6 +82,8 @@ export abstract class Deployment<Own extends Process = Process> {
   /** `often` is for a short period that must have faults. */
   abstract startFaults(pace?: 'often'): void;
   abstract stopFaults(): void;
+  /** Cuts a machine off for a while, from everything or from some of it. */
+  abstract partition(machine: BrokerMachine): void;
   abstract switchOn(): void;
   abstract switchOff(how: 'shutdown' | 'power'): Promise<void>;
   /** Lets time pass at once. For the processes that run, it is uptime. */
@@ -91,6 +93,8 @@ export abstract class Deployment<Own extends Process = Process> {
   /** Resolves when the serving brokers have the current settings. */
   abstract reload(): Promise<void>;
   abstract deletions(): Promise<readonly Deletion[]>;
+  /** The files of the servers, each with where it is. */
+  abstract files(): Iterable<readonly [string, Buffer]>;
 
   /** What a right clock reads. */
   get trueTimeMs(): number {

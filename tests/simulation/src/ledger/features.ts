@@ -45,6 +45,7 @@ const FEATURES = {
   'stream reloads': 0.4,
   'lower retention': 0.25,
   'more shards': 0.3,
+  erasure: 0, // see ERASURE_SEEDS
   // Events
   faults: 0.4,
   kills: 0.3,
@@ -65,6 +66,13 @@ export const PARALLEL_FEATURES: readonly Feature[] = ['declared queues', 'parall
 /** These seeds have CLOCK_FEATURES in any case. Higher seeds select other workloads, and have no clock faults. */
 export const CLOCK_SEEDS = { from: 900_000, to: 1_000_000 } as const;
 export const CLOCK_FEATURES: readonly Feature[] = ['clock faults', 'faults'];
+
+/** These are taken out of CLOCK_SEEDS, and have erasures instead. Only they have any, so the others keep their meaning. */
+export const ERASURE_SEEDS = { from: 930_000, to: 940_000 } as const;
+
+/** An erasure selects by time, which the checks can follow only with right clocks. A restore brings messages back. */
+export const withErasure = (features: Iterable<Feature>): Set<Feature> =>
+  new Set([...features, 'erasure' as const].filter((one) => !['clock faults', 'wrong clock', 'backups'].includes(one)));
 
 export const hasClockSteps = (features: Run['features']): boolean =>
   features.has('wrong clock') || features.has('clock faults');

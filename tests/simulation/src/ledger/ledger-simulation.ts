@@ -1,6 +1,7 @@
 // Brokers, the journal and backups with a random subset of all features. One seed decides everything.
 //
-//   chaos    queues are used and changed (workload.ts), while the operator acts (operator.ts) and faults are injected
+//   chaos    queues are used and changed (workload.ts), while the operator acts (operator.ts) and faults are injected.
+//            In some seeds, messages are erased meanwhile (erasures.ts)
 //   clocks   in some seeds, the same goes on with wrong clocks (wrong-clocks.ts)
 //   healing  faults stop, and every consumer fetches what is still queued
 //   verdict  each queue is balanced against the records of discards (ledger.ts)
@@ -11,14 +12,17 @@ import type { Serving } from '../brokers/broker-program.js';
 import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } from '../brokers/broker-simulation.js';
 import { SimNetwork } from '../brokers/sim-network.js';
 import type { Deployment } from './deployment.js';
+import { Erasures } from './erasures.js';
 import {
   CLOCK_FEATURES,
   CLOCK_SEEDS,
   drawFeatures,
+  ERASURE_SEEDS,
   type Feature,
   PARALLEL_FEATURES,
   QUOTA_SEEDS,
   type Run,
+  withErasure,
 } from './features.js';
 import { Ledger, RECORDED_MS } from './ledger.js';
 import { ModelDeployment } from './model-deployment.js';
@@ -42,8 +46,8 @@ const PARALLEL_FROM_SEED = 9_000_000;
 const SETTLED_MS = 12_000;
 /** A run that takes this many times its duration is stuck. */
 const STUCK_FACTOR = 30;
-/** What the wrong clocks add to that duration. */
-const WRONG_CLOCKS_MS = 30_000;
+/** What the wrong clocks or the erasures add to that duration. */
+const ADDED_MS = 30_000;
 
 export type RunOptions = Omit<BrokerSimulationOptions, 'serving'>;
 
@@ -66,11 +70,14 @@ export async function simulateDeployment(
   const world = new SimWorld();
   const isParallel = seed >= PARALLEL_FROM_SEED;
   const serving = isParallel ? 'together' : prng.fork('serving').pick(SERVINGS);
+  const isIn = ({ from, to }: { readonly from: number; readonly to: number }) => seed >= from && seed < to;
+  const drawn = script.drawFeatures(prng.fork('features'), serving);
+  const erases = isIn(ERASURE_SEEDS) && script === LEDGER;
   const features = new Set([
-    ...script.drawFeatures(prng.fork('features'), serving),
+    ...(erases ? withErasure(drawn) : drawn),
     ...(isParallel ? PARALLEL_FEATURES : []),
-    ...(seed >= CLOCK_SEEDS.from && seed < CLOCK_SEEDS.to && script === LEDGER ? CLOCK_FEATURES : []),
-    ...(seed >= QUOTA_SEEDS.from && seed < QUOTA_SEEDS.to ? (['quotas'] as const) : []),
+    ...(isIn(CLOCK_SEEDS) && script === LEDGER && !erases ? CLOCK_FEATURES : []),
+    ...(isIn(QUOTA_SEEDS) ? (['quotas'] as const) : []),
   ]);
   if (seed >= CLOCK_SEEDS.to) features.delete('clock faults');
   const calls: Record<string, number> = {};
@@ -95,7 +102,7 @@ export async function simulateDeployment(
   const deployment = new ModelDeployment({ run, ledger, prng: prng.fork('deployment') });
   let isOver = false;
   void script.play({ ...run, deployment, ledger }, prng, seconds).then(() => (isOver = true), run.violate);
-  const durationMs = Math.max(SETTLED_MS, seconds * 1000) + (features.has('clock faults') ? WRONG_CLOCKS_MS : 0);
+  const durationMs = Math.max(SETTLED_MS, seconds * 1000) + (features.has('clock faults') || erases ? ADDED_MS : 0);
   while (!isOver && violation === undefined) {
     await world.runUntil(world.nowMs + 500).catch(run.violate);
     if (world.nowMs > STUCK_FACTOR * durationMs) run.violate('clients or commands are not served');
@@ -124,7 +131,10 @@ async function play(
   deployment.switchOn();
   deployment.startFaults();
   const used = workload.run().catch(violate);
+  const erasures = features.has('erasure') ? new Erasures({ ...deps, prng: prng.fork('erasures') }) : undefined;
+  const erasing = erasures?.run().catch(violate);
   await operator.run(seconds * 1000);
+  if (erasing) await erasing;
   const clocks = features.has('clock faults')
     ? new WrongClocks({ ...deps, workload, prng: prng.fork('clocks') })
     : undefined;
@@ -142,4 +152,5 @@ async function play(
 
   await checkQuotaCounts(deps);
   for (const violation of ledger.check(await deployment.deletions())) violate(violation);
+  await erasures?.oracle.checkEnd();
 }

@@ -4,6 +4,7 @@
 //   - An acknowledged message is delivered, a dead letter, or recorded.
 //   - A record of an exact count includes no message that is delivered later, and none twice.
 //   - An "up to" count is at most what the log has received. In a queue's own stream, it includes no message twice.
+//   - The records of erasures cover every message that one has erased. They name shards, and so belong to no queue.
 //   - A preview announces what is then recorded.
 //   - A record has a cause that occurred. Otherwise a broker could balance the ledger by deleting everything.
 //
@@ -35,6 +36,7 @@ export const RECORDED_MS = 3_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
 const FILTER_CHANGED = 'the filter of the queue was changed';
+const ERASED = 'an operator erased messages';
 /** This record shares its code with retention. */
 const NOT_STORED = 'they were queued in memory, and could not be stored before the shutdown';
 /** The steps after which a queue spans settled messages again. */
@@ -54,13 +56,16 @@ export class Ledger {
   readonly #deferredChecks: (() => string | undefined)[] = [];
   readonly #hasPeers: boolean;
   haveClocksDiffered = false;
+  mayBeErased = (_entry: Entry): boolean => false;
+  /** The number of messages whose records were seen to be erased. */
+  fenced = 0;
 
   constructor({ hasPeers }: { readonly hasPeers: boolean }) {
     this.#hasPeers = hasPeers;
   }
 
   onDiscard(announcement: Announcement): void {
-    this.#announced.push(announcement);
+    if (!announcement.discard.details?.startsWith(ERASED)) this.#announced.push(announcement);
   }
 
   onStop(atMs: number): void {
@@ -92,6 +97,7 @@ export class Ledger {
     this.#deferredChecks.push(() => {
       const { causes, entries, name, steps } = account;
       const isChanging = [...entries.values()].some(({ isDelayed, hasFailed }) => isDelayed || hasFailed);
+      if ([...entries.values()].some(this.mayBeErased)) return undefined;
       if (isChanging || causes.has('retention') || causes.has('expired')) return undefined;
       if (this.#gaps.some((gap) => overlaps(gap, preview))) return undefined;
       // A group whose last member has just migrated is recorded only when that member cannot return.
@@ -110,7 +116,9 @@ export class Ledger {
   }
 
   /** Returns the violations. */
-  check(deletions: readonly Deletion[]): string[] {
+  check(all: readonly Deletion[]): string[] {
+    const deletions = all.filter(({ cause }) => !cause.startsWith(ERASED));
+    let erased = total(all) - total(deletions);
     const records = deletions.flatMap(({ queues, ...deletion }) =>
       queues.map((queue): QueueRecord => ({ ...deletion, ...queue })),
     );
@@ -118,6 +126,7 @@ export class Ledger {
     const ofShards = records.filter(({ name }) => name.startsWith('mqtt/'));
     let unnamed = total(deletions) - total(records) + total(ofShards);
     const violations = this.#deferredChecks.flatMap((check) => check() ?? []);
+    if (erased < this.fenced) violations.push(`${this.fenced} messages were erased, and ${erased} recorded`);
     if (ofShards.length > 0 && !this.accounts.some(({ causes }) => causes.has('retention')))
       violations.push(`no limit was reached, but a shard has records: ${describe(ofShards)}`);
     for (const account of this.accounts) {
@@ -139,11 +148,14 @@ export class Ledger {
         (one) => one.isOwed && one.deliveredMs === undefined && !one.isDeadLetter,
       );
       const required = missing.filter((entry) => !this.#isExempt(account, entry));
-      const unrecorded = Math.max(0, required.length - total(own) - total(this.#inGaps(account)));
+      const beyondOwn = Math.max(0, required.length - total(own) - total(this.#inGaps(account)));
+      const ofErasures = Math.min(beyondOwn, required.filter(this.mayBeErased).length, erased);
+      const unrecorded = beyondOwn - ofErasures;
+      erased -= ofErasures;
       if (account.causes.has('retention') && unrecorded <= unnamed) unnamed -= unrecorded;
       else if (unrecorded > 0)
         report(`${unrecorded} messages vanished without a record, among ${required.slice(0, 12).map(({ id }) => id)}`);
-      const recorded = Math.min(missing.length, total(own) + unrecorded);
+      const recorded = Math.min(missing.length, total(own) + beyondOwn);
       this.counts.recorded += recorded;
       this.counts.exempt += missing.length - recorded;
     }

@@ -206,6 +206,8 @@ function declare({ account: { name }, filter, deps }: QueueClients): Promise<voi
     filter,
     ...(deps.features.has('dead letters') && DELIVERY_LIMIT),
     ...(deps.features.has('parallel dispatch') && { parallelDispatch: true }),
+    // An erased job must release its key.
+    ...(deps.features.has('erasure') && { strategy: 'hash_topic' as const }),
   };
   return deps.deployment.command(({ admin: { shareGroups } }) =>
     shareGroups.declare(entry, { replacesFilter: shareGroups.declaration(name)?.filter }),

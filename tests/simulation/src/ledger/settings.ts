@@ -9,6 +9,7 @@ import { DAY_MS, type Run } from './features.js';
 export const STREAM_ROOT = 's';
 /** The topics of a stream that begins in memory. */
 export const MEMORY_ROOT = 'm';
+export const MEMORY_STREAM = 'volatile';
 /** The topics of the stream that wrong clocks must leave whole. */
 export const TIMED_STREAM_ROOT = 'c';
 /** Every reader may join every queue. */
@@ -111,7 +112,7 @@ export class Settings {
     const { stream, deadLetterStream, memoryStreamStore: store } = this;
     return [
       ...(stream ? [{ name: stream.name, retentionMs: stream.keepMs, topicFilter: `${STREAM_ROOT}/#` }] : []),
-      ...(this.#features.has('memory stream') ? [{ name: 'volatile', store, topicFilter: `${MEMORY_ROOT}/#` }] : []),
+      ...(this.#features.has('memory stream') ? [{ name: MEMORY_STREAM, store, topicFilter: `${MEMORY_ROOT}/#` }] : []),
       ...(this.#features.has('private streams') ? PRIVATE_QUEUES : []).map((name) => ({
         name: `only-${name}`,
         retentionMs: LONG_KEEP_MS,

@@ -1,7 +1,7 @@
 // The ledger and the order checks on whole nodes.
 
 import type { Serving } from '../../brokers/broker-program.js';
-import { CLOCK_FEATURES, PARALLEL_FEATURES, type Run } from '../../ledger/features.js';
+import { CLOCK_FEATURES, PARALLEL_FEATURES, type Run, withErasure } from '../../ledger/features.js';
 import { Ledger } from '../../ledger/ledger.js';
 import { LEDGER, type Script } from '../../ledger/ledger-simulation.js';
 import { ORDER } from '../../order/order-simulation.js';
@@ -46,8 +46,14 @@ const WITH_WRONG_CLOCKS: Script = {
   drawFeatures: (prng, serving) => new Set([...LEDGER.drawFeatures(prng, serving), ...CLOCK_FEATURES]),
 };
 
+const WITH_ERASURE: Script = {
+  ...LEDGER,
+  drawFeatures: (prng, serving) => withErasure(LEDGER.drawFeatures(prng, serving)),
+};
+
 export const LEDGERS: Readonly<Record<string, Scenario>> = {
   ledger: onWholeNodes(LEDGER),
   order: onWholeNodes(ORDER),
   'wrong-clocks': onWholeNodes(WITH_WRONG_CLOCKS, 0),
+  erasure: onWholeNodes(WITH_ERASURE, 1),
 };
