@@ -26,6 +26,10 @@ export const DELIVERY_LIMIT = { deliveriesMax: 3, retryDelayMs: 20 };
 export const BURST_USER = 'burst';
 export const ALLOW_ALL = ['allow all #', 'allow all $refused/#'];
 
+/** A rule that denied the topic of a fence would hide that one is sent. */
+const allowedOf = (features: Run['features']): string[] =>
+  features.has('erasure') ? [...ALLOW_ALL, 'allow subscribe $fence'] : ALLOW_ALL;
+
 export class Settings {
   readonly retentionMs: number;
   readonly deniedFilters = new Set<string>();
@@ -105,7 +109,7 @@ export class Settings {
   }
 
   get #rules(): string[] {
-    return [...Array.from(this.deniedFilters, (filter) => `deny subscribe ${filter}`), ...ALLOW_ALL];
+    return [...Array.from(this.deniedFilters, (filter) => `deny subscribe ${filter}`), ...allowedOf(this.#features)];
   }
 
   get #streams(): StreamPolicy[] {
@@ -127,10 +131,10 @@ export class Settings {
 }
 
 /** A user name is followed by the kind of its token: `short` expires at once, and `narrow` denies half of the topics. */
-export const authenticatorsOf = (clock: Clock): NonNullable<BrokerHooks['authenticators']> => [
+export const authenticatorsOf = (clock: Clock, { features }: Run): NonNullable<BrokerHooks['authenticators']> => [
   ({ username: name = 'owner' }) => {
     const [username, token] = name.split(' ');
-    const rules = [...(token === 'narrow' ? ['deny subscribe +/+/b'] : []), ...ALLOW_ALL];
+    const rules = [...(token === 'narrow' ? ['deny subscribe +/+/b'] : []), ...allowedOf(features)];
     return {
       kind: 'accepted',
       username,
