@@ -143,7 +143,7 @@ export const LEDGER_PLANTED_FAULTS = [
   },
   {
     name: 'erasure-leaves-gaps',
-    from: 930_000,
+    from: 930_001,
     seconds: 1,
     what: 'an erasure drops the records, so that the log start can pass a reader',
     violations: [/^the record of \S+ at \d+ has become a gap/, /^nothing justifies the cause retention/],
@@ -161,7 +161,7 @@ export const LEDGER_PLANTED_FAULTS = [
   },
   {
     name: 'fence-is-resent',
-    from: 930_000,
+    from: 930_006,
     seconds: 1,
     what: 'an erased QoS 2 message in flight is resent as a fence',
     violations: [/^Error: \S+ has received a fence at QoS 2/],

@@ -73,6 +73,19 @@ describe('brokers with random features and an operator', () => {
     expect(violationsOf(await simulate({ from, seconds: 1 }))).toEqual([]);
   });
 
+  it('account for them, and keep no match, with erasures that faults interrupt', async () => {
+    const reports = await simulate({ from: 930_000, seeds: 6, seconds: 1 });
+    expect(violationsOf(reports)).toEqual([]);
+    for (const name of [
+      'erased messages',
+      'erasure: dry run',
+      'erasure: refusal',
+      'erasure: failure',
+      'payloads in files',
+    ])
+      expect(reports.some(({ calls }) => calls[name])).toBe(true);
+  });
+
   it('account for them under quotas that delay and refuse messages', async () => {
     const reports = await simulate({ from: 8_000_000, seeds: 5, seconds: 10 });
     expect(violationsOf(reports)).toEqual([]);

@@ -253,7 +253,10 @@ export class BrokerNemesis {
   partition(machine: number): void {
     const { prng, nodes, serving } = this.#deps;
     const faults = serving === 'embedded' ? (['pause'] as const) : PARTITIONS;
-    this.#strike(prng.pick(faults), nodes.find(({ host }) => host.id === machine));
+    this.#strike(
+      prng.pick(faults),
+      nodes.find(({ host }) => host.id === machine),
+    );
   }
 
   #strike(fault: BrokerFault, node = this.#deps.prng.pick(this.#deps.nodes)): void {

@@ -183,7 +183,10 @@ export abstract class Deployment<Own extends Process = Process> {
       run.say(name, `discards ${isExact ? '' : 'up to '}${messages} of ${queue}: ${details}`);
       ledger.onDiscard({ discard, process: name, atMs: run.world.nowMs });
     };
-    return { hooks: { authenticators: authenticatorsOf(clock, run), onDiscard }, memoryPressure: () => this.memoryPressure };
+    return {
+      hooks: { authenticators: authenticatorsOf(clock, run), onDiscard },
+      memoryPressure: () => this.memoryPressure,
+    };
   }
 
   protected onStarted(process: Own, broker: RunningBroker): void {

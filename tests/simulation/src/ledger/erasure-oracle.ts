@@ -8,6 +8,7 @@
 //   - Every backlog gets past the erased messages, and no loss of data is recorded.
 
 import { decodeRecord, type ErasureSelection } from '@robustmq/mqtt-broker/internal';
+import { assert } from '@robustmq/stdx/assert';
 import type { Offset, ShardId, ShardStorage, StoredRecord } from '@robustmq/storage-adapter';
 import type { Entry } from './account.js';
 import type { Process } from './deployment.js';
@@ -25,13 +26,14 @@ interface ShardCopy {
   readonly reader: Process;
   readonly isCompacted: boolean;
   readonly logStart: number;
-  readonly end: number;
   readonly records: ReadonlyMap<number, StoredRecord>;
 }
 
 /** Covers the differences between the machines' clocks. */
-const MARGIN_MS = 110;
+export const MARGIN_MS = 110;
 const LABELS = /q\d+:\d+(?=\|)/g;
+/** The delay of a delayed message. */
+const DELAY_MS = 1_000;
 const FILES_DELETED_MINUTES = 20;
 
 const labelsIn = (bytes: Uint8Array): string[] => Buffer.from(bytes).toString('latin1').match(LABELS) ?? [];
@@ -67,17 +69,12 @@ export class ErasureOracle {
     const { ledger, world, count } = this.#deps;
     for (const entry of ledger.accounts.flatMap(({ entries }) => [...entries.values()])) {
       const { topic, sentMs, ackedMs = Number.POSITIVE_INFINITY, isDelayed, erasedMs } = entry;
-      const mayBeDue = isDelayed && world.nowMs > sentMs + 1_000 - MARGIN_MS;
+      const mayBeDue = isDelayed && world.nowMs > sentMs + DELAY_MS - MARGIN_MS;
       if (erasedMs !== undefined || mayBeDue || !matches(topicFilter, topic)) continue;
       if (sentMs < fromMs + MARGIN_MS || ackedMs >= toMs) continue;
       entry.erasedMs = world.nowMs;
       count('erased messages');
     }
-  }
-
-  /** Returns the time before which a message was certainly accepted before `atMs`, by any clock. */
-  static certainlyBefore(atMs: number): number {
-    return atMs - MARGIN_MS;
   }
 
   /** Reads all shards, and compares them with the previous call. */
@@ -86,8 +83,9 @@ export class ErasureOracle {
     const shards = new Map<string, ShardCopy>();
     await deployment.command(async (_, reader) => {
       shards.clear();
-      for (const id of (await reader.storage?.listShards('mqtt/')) ?? [])
-        if (reader.storage) shards.set(id, { reader, ...(await copyOf(reader.storage, id)) });
+      const { storage } = reader;
+      assert(storage !== undefined, 'a serving broker has its storage');
+      for (const id of await storage.listShards('mqtt/')) shards.set(id, { reader, ...(await copyOf(storage, id)) });
     });
     for (const [id, now] of shards) {
       const report = (what: string) => violate(`${what}: ${id}, ${when}`);
@@ -182,5 +180,5 @@ async function copyOf(storage: ShardStorage, id: ShardId): Promise<Omit<ShardCop
     from = page.next;
   }
   const { logStart } = await storage.describeShard(id);
-  return { isCompacted: config.cleanup === 'compact', logStart, end, records };
+  return { isCompacted: config.cleanup === 'compact', logStart, records };
 }

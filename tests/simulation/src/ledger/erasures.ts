@@ -4,7 +4,7 @@ import type { AskBrokers, ErasureSelection, ErasureStep, RunningBroker } from '@
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { RESTART_MS } from '../brokers/sim-node.js';
 import type { Process } from './deployment.js';
-import { ErasureOracle, type Selected } from './erasure-oracle.js';
+import { ErasureOracle, MARGIN_MS, type Selected } from './erasure-oracle.js';
 import type { QueueDeps } from './queue-clients.js';
 
 /** What an attempt asks for, and what that means in simulation time. */
@@ -21,7 +21,7 @@ interface Moment {
   readonly wallMs: number;
 }
 
-/** After so many failures, the faults stop until the run has succeeded. */
+/** After so many failures, the faults stop, so that the run can succeed. */
 const FAULTY_ATTEMPTS_MAX = 3;
 /** The probability of a fault at each step, if the erasure has any. */
 const FAULT_CHANCE = 0.06;
@@ -65,7 +65,7 @@ export class Erasures {
     await this.oracle.checkShards('before an erasure');
     this.#faultChance = faultChance;
     if (prng.chance(0.3)) await this.#attempt({ selection, widest: { topicFilter, fromMs, toMs }, dryRun: true });
-    const narrowest = { topicFilter, fromMs, toMs: before ? ErasureOracle.certainlyBefore(toMs) : world.nowMs };
+    const narrowest = { topicFilter, fromMs, toMs: before ? toMs - MARGIN_MS : world.nowMs };
     for (let attempts = 1; ; attempts++) {
       const attempt = { selection, widest: { topicFilter, fromMs, toMs }, dryRun: false };
       if (await this.#attempt(attempt, () => this.oracle.onErased(narrowest))) break;
