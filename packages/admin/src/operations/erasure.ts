@@ -24,6 +24,8 @@ const NOT_ERASED = [
   'older backups',
   'files that a recovery has set aside',
   'copies that were forwarded or delivered',
+  'QoS 0 messages that a bridge already has',
+  'delayed messages that become due meanwhile',
   'what a bridge or a publisher sends again',
 ];
 
