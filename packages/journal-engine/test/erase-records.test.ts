@@ -133,6 +133,21 @@ it('leaves each record whole or erased after a power cut at any disk operation, 
   }
 }, 120_000);
 
+it('deletes the output of an interrupted rewrite, which holds the records of a later erasure', async () => {
+  const fixture = await Fixture.open();
+  await fixture.append(16, [1]);
+  let isKilled = false;
+  fixture.disk.before = ({ path }) => {
+    if (!path.endsWith('-0001.idx.tmp') || isKilled) return;
+    isKilled = true;
+    fixture.kill();
+  };
+  await fixture.erase([], 4, () => isKilled);
+  fixture.journal = await fixture.start();
+  await fixture.erase([1, 2], 4);
+  expect(await fixture.secretsAfterWalErasure()).toEqual([]);
+});
+
 it('fails if the segment cannot be swapped', async () => {
   const fixture = await Fixture.open();
   await fixture.append(16, [1]);

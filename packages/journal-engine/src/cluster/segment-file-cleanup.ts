@@ -93,6 +93,14 @@ export class SegmentFileCleanup {
     await this.#deps.registry.addOwnTombstones([...surplus]); // the tombstone keeps the replica invalid until it is deleted
   }
 
+  /** Deletes only the obsolete files, for a journal without peers, which never sweeps. Throws metadata or disk errors. */
+  async removeObsolete(): Promise<void> {
+    for (const disk of this.#working) {
+      const names = await disk.files.list(); // first, so that no listed file is newer than the metadata
+      for (const key of obsoleteFiles(names, await this.#deps.registry.load())) await this.#removeObsolete(key, disk);
+    }
+  }
+
   /** A replica that was copied here and then moved on is still confirmed, which would keep its file until a sweep. */
   async #revokeConfirmations(tombstones: readonly string[]): Promise<void> {
     const keys = tombstones.flatMap((name) => parseSegmentFileName(name) ?? []);
