@@ -75,6 +75,24 @@ describe('a queue in memory', () => {
     expect(await shardsWith(test.storage, 'secret')).toEqual([]);
     expect(await fixture.queueOf('member')).toEqual(['keep']);
   });
+
+  it('that a group stores after the plan is erased too, unlike a later one', async () => {
+    const test = await fixture.start();
+    const slow = await test.connect(ONE_AT_A_TIME);
+    await slow.subscribe('$share/g/cmd/#', { qos: 1 });
+    for (const payload of ['secret 1', 'secret 2']) await fixture.publish('cmd/acme', payload);
+    const plan = await fixture.plan('cmd/acme');
+    await fixture.publish('cmd/acme', 'later');
+    const member = await test.connect({
+      clientId: 'member',
+      cleanStart: false,
+      properties: { sessionExpiryInterval: 3600, receiveMaximum: 1 },
+    });
+    await member.subscribe('$share/g/cmd/#', { qos: 1 });
+    await fixture.run(plan);
+    expect(await shardsWith(test.storage, 'secret')).toEqual([]);
+    expect(await shardsWith(test.storage, 'later')).toEqual(['mqtt/default/group-backlogs']);
+  });
 });
 
 describe('a persistent session', () => {

@@ -226,7 +226,7 @@ export class ErasureRun {
     const bounds: number[] = [];
     let count = 0;
     const onPage = async (messages: readonly ScannedMessage[]) => {
-      for (const { record } of this.#withoutNeededBirths(this.#matchesIn(shard, messages))) {
+      for (const { record } of this.#withoutNeededBirths(this.#matchesIn(place, messages))) {
         if (bounds.at(-1) === record.offset) bounds[bounds.length - 1] = record.offset + 1;
         else bounds.push(record.offset, record.offset + 1);
         count++;
@@ -252,7 +252,7 @@ export class ErasureRun {
     const currentOf = (records: readonly KeyedRecord[]) =>
       inTime(clock, `reading the shard ${shard}`, owner.currentOf(records));
     const onPage = async (messages: readonly ScannedMessage[]): Promise<undefined> => {
-      const matches = this.#matchesIn(shard, messages);
+      const matches = this.#matchesIn(place, messages);
       if (matches.length === 0) return;
       progress.hasMatch = true;
       const current = new Set((await currentOf(matches.map(keyedRecordOf))).map(({ offset }) => offset));
@@ -269,11 +269,13 @@ export class ErasureRun {
     await storage.eraseRecords(shard, { bounds: [], from: 0, to: await this.#endOf(shard), standIn });
   }
 
-  #matchesIn(shard: string, messages: readonly ScannedMessage[]): ScannedMessage[] {
+  /** A group stores its backlog from memory at any time, so a later record there may be an earlier message. */
+  #matchesIn({ shard, kind }: Place, messages: readonly ScannedMessage[]): ScannedMessage[] {
     const selector = this.#selector;
-    return messages.filter(({ message, record }) =>
-      selector.selects(message, selector.positionOf(shard, record.offset)),
-    );
+    return messages.filter(({ message, record }) => {
+      const position = selector.positionOf(shard, record.offset);
+      return selector.selects(message, position === 'above' && kind === 'groupBacklogs' ? 'unknown' : position);
+    });
   }
 
   /** Counts and names the births that it leaves out. */

@@ -15,7 +15,7 @@ export interface ErasurePlan extends ErasureSelection {
   readonly beforeMs: number;
   /** The time at which the plan was made. A stored message with a later timestamp counts as accepted just before it. */
   readonly plannedAtMs: number;
-  /** The shards that may hold a match. At or above `end`, only the dead letters of matches are erased. */
+  /** The shards that may hold a match. At or above `end`, only the copies of matches are erased. */
   readonly ends: readonly { readonly shard: string; readonly end: number }[];
 }
 
