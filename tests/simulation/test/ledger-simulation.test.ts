@@ -86,6 +86,13 @@ describe('brokers with random features and an operator', () => {
       expect(reports.some(({ calls }) => calls[name])).toBe(true);
   });
 
+  it.each([
+    ['an erased message in flight when its subscription ends', 930_020],
+    ['a backlog that its group stores again during an erasure', 930_297],
+  ])('keep no match, and record no other cause, with %s', async (_, from) => {
+    expect(violationsOf(await simulate({ from, seconds: 1 }))).toEqual([]);
+  });
+
   it('account for them under quotas that delay and refuse messages', async () => {
     const reports = await simulate({ from: 8_000_000, seeds: 5, seconds: 10 });
     expect(violationsOf(reports)).toEqual([]);

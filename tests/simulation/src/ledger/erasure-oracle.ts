@@ -34,7 +34,9 @@ export const MARGIN_MS = 110;
 const LABELS = /q\d+:\d+(?=\|)/g;
 /** The delay of a delayed message. */
 const DELAY_MS = 1_000;
-const FILES_DELETED_MINUTES = 20;
+/** The output of an interrupted rewrite is found only by the journal's rare sweep. */
+export const FILES_DELETED_MS = 20 * 60_000;
+const FILES_POLL_MS = 10_000;
 
 const labelsIn = (bytes: Uint8Array): string[] => Buffer.from(bytes).toString('latin1').match(LABELS) ?? [];
 
@@ -133,21 +135,23 @@ export class ErasureOracle {
 
   /** Runs after the consumers have fetched everything. */
   async checkEnd(): Promise<void> {
-    const { deployment, pause, count, violate } = this.#deps;
+    const { deployment, world, pause, count, violate } = this.#deps;
     await this.checkShards('in the end');
     this.#checkBacklogs();
     await deployment.command(async (_, { meta }) => {
       const { kvs } = await meta.range({ prefix: 'mqtt/default/losses/' });
       for (const { value } of kvs) violate(`a loss of data is recorded: ${value.toString()}`);
     });
-    for (let minutes = 0; minutes < FILES_DELETED_MINUTES; minutes++) {
-      deployment.skip(60_000);
-      await pause(300);
-    }
-    for (const [name, bytes] of deployment.files()) {
-      count('payloads in files', labelsIn(bytes).length);
-      for (const { id } of this.#erasedIn(bytes)) violate(`a file holds the erased ${id}: ${name}`);
-    }
+    const untilMs = world.nowMs + FILES_DELETED_MS;
+    while (this.#erasedInFiles().length > 0 && world.nowMs < untilMs) await pause(FILES_POLL_MS);
+    for (const what of this.#erasedInFiles()) violate(`a file holds the erased ${what}`);
+    for (const [, bytes] of deployment.files()) count('payloads in files', labelsIn(bytes).length);
+  }
+
+  #erasedInFiles(): string[] {
+    return [...this.#deps.deployment.files()].flatMap(([name, bytes]) =>
+      this.#erasedIn(bytes).map(({ id }) => `${id}: ${name}`),
+    );
   }
 
   /** A message that keeps its packet id or its key is still a portion of its backlog. */

@@ -12,6 +12,7 @@ import type { Serving } from '../brokers/broker-program.js';
 import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } from '../brokers/broker-simulation.js';
 import { SimNetwork } from '../brokers/sim-network.js';
 import type { Deployment } from './deployment.js';
+import { FILES_DELETED_MS } from './erasure-oracle.js';
 import { Erasures } from './erasures.js';
 import {
   CLOCK_FEATURES,
@@ -105,7 +106,8 @@ export async function simulateDeployment(
   const durationMs = Math.max(SETTLED_MS, seconds * 1000) + (features.has('clock faults') || erases ? ADDED_MS : 0);
   while (!isOver && violation === undefined) {
     await world.runUntil(world.nowMs + 500).catch(run.violate);
-    if (world.nowMs > STUCK_FACTOR * durationMs) run.violate('clients or commands are not served');
+    if (world.nowMs > STUCK_FACTOR * durationMs + (erases ? FILES_DELETED_MS : 0))
+      run.violate('clients or commands are not served');
   }
   const { trace, nowMs: simulatedMs } = world;
   return {
