@@ -166,7 +166,7 @@ export class RunningBroker implements Broker {
     engine.admin.shareGroups.enforceConsumers(() => void this.recheckPermissions());
     this.workerHost = new WorkerHost(engine.admin.shareGroups, engine.workerRegistry);
     this.#workers = new WorkerSet({ clock, logger, withHost: (act) => act(this.workerHost) });
-    this.#requests = inProcessRequests(deps.pubSub, { clock, logger, checkAccess: (one) => this.checkAccess(one) });
+    this.#requests = inProcessRequests(deps.pubSub, { clock, logger, access, connections: connections.deps });
     const numbers: BrokerNumbers = {
       counters,
       flushScheduler,

@@ -155,8 +155,12 @@ export class Access implements Authorizer {
 
   /** Whether an authenticator supplies rules or claims. */
   get hasLoginPermissions(): boolean {
+    return this.hasLoginRules || claimNames(this.#logins.options).length > 0;
+  }
+
+  get hasLoginRules(): boolean {
     const { options } = this.#logins;
-    return (options.jwt?.aclClaim ?? options.http?.aclField ?? claimNames(options)[0]) !== undefined;
+    return (options.jwt?.aclClaim ?? options.http?.aclField) !== undefined;
   }
 
   /** The password files and the JWT key file. */

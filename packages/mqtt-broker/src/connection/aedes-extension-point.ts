@@ -66,6 +66,8 @@ export interface Extension {
   /** If false, publish() need not be called. */
   readonly seesPublish: boolean;
   publish(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
+  /** Called for a reply of the application, whose client has no connection. */
+  reply(client: ClientIdentity, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
   /** Called at CONNECT. */
   will(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Promise<WillVerdict>;
   /** If false, deliver() need not be called. */

@@ -40,6 +40,18 @@ export function mayPublish(
   return typeof changed === 'string' ? changed : permitted(deps, client, changed);
 }
 
+/** Like mayPublish(), for a reply of the application. */
+export async function mayReply(
+  deps: AuthorizationDeps,
+  client: ClientIdentity,
+  packet: PublishPacket,
+): Promise<PublishVerdict> {
+  const changed = deps.hooks.seesPublish ? await deps.hooks.publish(client, packet) : packet;
+  if (typeof changed === 'string') return changed;
+  const authorize = (one: PublishPacket) => authorized(deps, client, one);
+  return await (deps.extension.current?.reply(client, changed, authorize) ?? authorize(changed));
+}
+
 export function maySetWill(
   deps: AuthorizationDeps,
   client: SessionPort,
@@ -58,7 +70,7 @@ function permitted(deps: AuthorizationDeps, client: SessionPort, packet: Publish
 
 function authorized(
   { authorizer }: AuthorizationDeps,
-  client: SessionPort,
+  client: ClientIdentity,
   packet: PublishPacket,
 ): PublishVerdict | Promise<PublishVerdict> {
   const verdict = authorizer.mayPublish(client, packet);

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import type { Client, ConnectOptions } from '../../src/client/index.js';
 import { FilterAnnouncer } from '../../src/cluster/filter-announcer.js';
-import type { Broker, DeliveredMessage, MqttError, Reply } from '../../src/index.js';
+import type { AedesHooks, Authorizer, Broker, DeliveredMessage, MqttError, Reply } from '../../src/index.js';
 import { TestBroker, type TestBrokerOptions } from '../../src/testing/index.js';
 import { connectTo, settled } from '../support/remote-client.js';
 
@@ -225,6 +225,41 @@ describe('the embedded broker', () => {
       return topicName === 'rpc/allowed' ? 'allow' : 'deny';
     };
     await start({ hooks: { authorizer: { mayPublish, maySubscribe: () => 'allow' } } });
+    await expect(to('rpc/denied')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' });
+    await expect(to('rpc/failing')).rejects.toMatchObject({ code: 'REQUEST_REFUSED' });
+    await to('rpc/allowed');
+    expect(texts(seen)).toEqual(['rpc/allowed']);
+  });
+
+  it('denies a reply that no rule allows if clients get their rules from their logins', async () => {
+    const auth = { http: { url: 'http://127.0.0.1:1/never-asked', aclField: 'acl' } };
+    await start({ auth });
+    await expect(to('rpc/denied')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' });
+    await test.close();
+    await start({ auth: { ...auth, acl: { rules: ['allow publish client=$bridge/worker/reply rpc/#'] } } });
+    await to('rpc/allowed');
+    expect(texts(seen)).toEqual(['rpc/allowed']);
+  });
+
+  const judge = (payload: unknown): boolean => {
+    if (`${payload}` === 'rpc/failing') throw new Error('the database is down');
+    return `${payload}` === 'rpc/allowed';
+  };
+  const authorizePublish: NonNullable<AedesHooks['authorizePublish']> = (client, { payload }, done) =>
+    done(client === null || (client.id === '$bridge/worker/reply' && judge(payload)) ? null : new Error('denied'));
+  it.each<[string, () => Promise<void>]>([
+    ['onPublish', () => start({ hooks: { onPublish: async ({ payload }) => (judge(payload) ? 'allow' : 'deny') } })],
+    ['hooks.aedes', () => start({ hooks: { aedes: { authorizePublish } } })],
+    ['broker.aedes', () => start().then(() => void Object.assign(test.broker.aedes, { authorizePublish }))],
+    [
+      'the authorizer',
+      () => {
+        const mayPublish: Authorizer['mayPublish'] = (_, __, { payload }) => (judge(payload) ? 'allow' : 'deny');
+        return start({ hooks: { authorizer: { mayPublish, maySubscribe: () => 'allow' } } });
+      },
+    ],
+  ])('shows a reply to %s, and publishes only what it allows', async (_, startWithHook) => {
+    await startWithHook();
     await expect(to('rpc/denied')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' });
     await expect(to('rpc/failing')).rejects.toMatchObject({ code: 'REQUEST_REFUSED' });
     await to('rpc/allowed');

@@ -119,6 +119,16 @@ export class ConnectionAdapter implements Extension {
     });
   }
 
+  /** The handler gets a client, because many handlers allow whatever has none. */
+  reply(identity: ClientIdentity, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {
+    if (!this.#owner.hasHandler('authorizePublish')) return authorize(packet);
+    const client = this.#newClient(identity.peer);
+    client.id = identity.clientId;
+    this.#deps.clients.set(identity, client);
+    const handled = andThen(authorize(packet), (allowed) => this.#callAuthorizePublish(identity, allowed));
+    return this.#recheck(identity, { action: 'publish', request: packet, handled }, authorize);
+  }
+
   async will(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Promise<WillVerdict> {
     const client = this.#deps.clients.get(port);
     const asHook = (invoke: () => unknown) => this.#hooks.publish(port, packet, invoke);
@@ -141,7 +151,7 @@ export class ConnectionAdapter implements Extension {
     return this.#recheck(port, { action: 'publish', request: packet, handled }, authorize);
   }
 
-  #callAuthorizePublish(port: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
+  #callAuthorizePublish(port: ClientIdentity, packet: PublishPacket): Checked<PublishPacket> {
     const client = this.#deps.clients.get(port);
     if (client === undefined) return 'deny';
     const { publishing } = client;

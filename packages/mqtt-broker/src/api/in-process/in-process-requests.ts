@@ -2,8 +2,12 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { Access } from '../../access/access.js';
 import { workerClientId } from '../../access/bridge-client-id.js';
-import type { DryRunRequest, DryRunResult } from '../../connection/authorization-dry-run.js';
+import { NO_LOGIN_RULES } from '../../access/login-permissions.js';
+import { identityOf } from '../../access/policy-permissions.js';
+import type { ConnectionDeps } from '../../connection/connection-deps.js';
+import { mayReply } from '../../connection/packet-authorization.js';
 import { shown } from '../../protocol/application-message.js';
 import { MqttError } from '../../protocol/errors.js';
 import type { LocalMessage } from '../../sessions/delivery/in-process-message-types.js';
@@ -20,7 +24,8 @@ const REPLIER = { clientId: workerClientId('reply'), username: undefined } as co
 interface InProcessRequestsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly checkAccess: (request: DryRunRequest) => Promise<DryRunResult>;
+  readonly access: Pick<Access, 'hasLoginRules'>;
+  readonly connections: Pick<ConnectionDeps, 'authorizer' | 'denialCause' | 'extension' | 'hooks' | 'topics'>;
 }
 
 export interface InProcessRequests {
@@ -29,12 +34,9 @@ export interface InProcessRequests {
 }
 
 export function inProcessRequests(pubSub: InProcessPubSub, deps: InProcessRequestsDeps): InProcessRequests {
-  const { clock, logger, checkAccess } = deps;
-  const publishReply = async (reply: LocalMessage): Promise<void> => {
-    const result = await checkAccess({ ...REPLIER, action: 'publish', topic: reply.topicName });
-    if (result.decision !== 'allow') throw refusalOf(reply.topicName, result);
-    await publish(pubSub, { ...reply, topicName: result.topic });
-  };
+  const { clock, logger } = deps;
+  const publishReply = async (reply: LocalMessage): Promise<void> =>
+    await publish(pubSub, await authorizedReply(reply, deps));
   return {
     requester: new Requester({ clock, limits: pubSub.limits, open: async (events) => linkTo(pubSub, events) }),
     responder: new Responder({ clock, logger, publish: publishReply }),
@@ -66,10 +68,25 @@ function linkTo(pubSub: InProcessPubSub, { onMessage }: LinkEvents): RequestLink
   };
 }
 
-function refusalOf(topicName: string, { decision, why }: DryRunResult): MqttError {
-  const what = `reply() to ${shown(topicName)}`;
-  if (decision === 'invalid') return new MqttError('TOPIC_NAME_INVALID', `${what}: ${why}`);
-  if (decision === 'undecided') return new MqttError('REQUEST_REFUSED', `${what}: the authorizer has failed`);
+/** Returns the reply as the rewrite rules and the hooks have changed it. */
+async function authorizedReply(
+  reply: LocalMessage,
+  { access, connections }: InProcessRequestsDeps,
+): Promise<LocalMessage> {
+  const what = `reply() to ${shown(reply.topicName)}`;
+  // Where logins supply the rules, the default allows everything to a client that has none.
+  const client = identityOf({ ...REPLIER, loginPermissions: access.hasLoginRules ? NO_LOGIN_RULES : undefined });
+  const address = connections.topics.addressOf(reply.topicName, client);
+  if ('why' in address) throw new MqttError('TOPIC_NAME_INVALID', `${what}: ${address.why}`);
+  const { topicName: topic } = address;
+  const packet = { ...reply, topicName: topic, properties: reply.properties, dup: false, packetId: 0 };
+  const verdict = await mayReply(connections, client, packet);
+  if (verdict === 'undecided') throw new MqttError('REQUEST_REFUSED', `${what}: a hook or the authorizer has failed`);
+  if (verdict !== 'deny') {
+    const { topicName, payload, retain, properties } = verdict;
+    return { topicName, payload, qos: reply.qos, retain, properties };
+  }
+  const why = connections.denialCause.of(client, { action: 'publish', topic }) ?? 'a hook or the authorizer denies it';
   const remedy = `If replies belong there, let the client ${REPLIER.clientId} publish to it, as in the rule "allow publish client=${REPLIER.clientId} replies/#"`;
-  return new MqttError('NOT_AUTHORIZED', `${what} is denied: ${why ?? 'the authorizer denies it'}. ${remedy}`);
+  throw new MqttError('NOT_AUTHORIZED', `${what} is denied: ${why}. ${remedy}`);
 }
