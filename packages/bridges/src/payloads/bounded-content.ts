@@ -18,8 +18,8 @@ export class BoundedContent extends PayloadContent {
   }
 
   protected override parse(text: string): unknown {
-    const json = super.parse(text);
-    if (countOf('{', text) + countOf('[', text) <= DEPTH_MAX || !isTooDeep(this.bytes)) return json;
+    // Deep nesting is the slowest input for the parser, so the depth is checked first.
+    if (countOf('{', text) + countOf('[', text) <= DEPTH_MAX || !isTooDeep(this.bytes)) return super.parse(text);
     throw new PayloadError(`the payload is nested more than ${DEPTH_MAX} levels deep`);
   }
 }

@@ -63,6 +63,8 @@ describe('a condition', () => {
     const nested = (depth: number) => `{"c": 1, "s": "[[[\\"[", "d": ${'['.repeat(depth)}${']'.repeat(depth)}}`;
     expect(outcome('${json.c} == 1', nested(127))).toBe(true);
     expect(outcome('${json.c} == 1', nested(128))).toBe('the payload is nested more than 128 levels deep');
+    // The depth is checked first, because such a payload takes the parser a second.
+    expect(outcome('${json.c} == 1', '['.repeat(200))).toBe('the payload is nested more than 128 levels deep');
     const padded = (bytes: number) => '{"c": 1}'.padEnd(bytes);
     expect(outcome('${json.c} == 1', padded(4 * 1024 * 1024))).toBe(true);
     expect(outcome('${json.c} == 1', padded(4 * 1024 * 1024 + 1))).toMatch(/^the payload is larger than the 4 MiB/);
