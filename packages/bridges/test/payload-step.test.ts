@@ -1,10 +1,11 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of expressions
 // The payload step in running bridges.
 
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import sparkplug from 'sparkplug-payload';
 import type { BridgeSettings, Sink, SinkMessage } from '../src/index.js';
 import { BridgeError } from '../src/index.js';
+import { PayloadStep } from '../src/payloads/payload-step.js';
 import { PostgresSink } from '../src/postgres/postgres-sink.js';
 import { MemoryPostgres } from './memory-postgres.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
@@ -249,4 +250,28 @@ describe.each<Kind>(['webhook', 'PostgreSQL'])('Sparkplug for %s', (kind) => {
     if (kind === 'webhook') expect(bridge.target.posted[0]?.properties.contentType).toBe('application/json');
     else expect(bridge.database.rows.map(({ id }) => id?.slice(-2))).toEqual(['.1', '.0', '.1', '.1']);
   });
+});
+
+it('an MQTT bridge lets other clients run between the slow payloads of a backlog', async () => {
+  await using bridge = await start('MQTT', { when: '${json} > 80' });
+  const { clock } = bridge.two;
+  await bridge.two.bridge.close();
+  const values = Array.from({ length: 12 }, (_, n) => 81 + n);
+  await bridge.publish(...values.map((value) => String(value).padEnd(300_000)));
+  const { apply } = PayloadStep.prototype;
+  const now = jest.spyOn(clock, 'now');
+  const turns: number[] = [];
+  let turn = 0;
+  const step = jest.spyOn(PayloadStep.prototype, 'apply').mockImplementation(function (this: PayloadStep, ...args) {
+    turns.push(turn);
+    clock.setImmediate(() => turn++);
+    now.mockReturnValueOnce(clock.now() + 100);
+    return apply.apply(this, args);
+  });
+  await bridge.restart();
+  await bridge.two.advance(100);
+  step.mockRestore();
+  now.mockRestore();
+  expect(new Set(turns).size).toBe(values.length);
+  expect(bridge.delivered().map(Number)).toEqual(values);
 });

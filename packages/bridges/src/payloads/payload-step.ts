@@ -25,6 +25,9 @@ export type Verdict =
   | { readonly kind: 'skip' }
   | { readonly kind: 'refuse'; readonly reason: Reason };
 
+/** How long a bridge may apply its step before it lets other clients run. */
+export const STEP_SLICE_MS = 5;
+
 const SEND = { kind: 'send' } as const;
 const SKIP = { kind: 'skip' } as const;
 /** The group of LastValues that has all topics of a bridge without `decode`. */

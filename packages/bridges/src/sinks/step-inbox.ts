@@ -6,6 +6,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { QoS0Budget } from '../mqtt/qos0-budget.js';
+import { STEP_SLICE_MS } from '../payloads/payload-step.js';
 
 export interface StepInboxDeps {
   readonly clock: Clock;
@@ -17,7 +18,6 @@ export interface StepInboxDeps {
   readonly onTime: () => void;
 }
 
-const SLICE_MS = 5;
 /** More than the largest window and the budget admit together. */
 const CAPACITY = 256 * 1024;
 
@@ -55,7 +55,7 @@ export class StepInbox {
     const { clock, hasRoom, onTime } = this.#deps;
     if (!hasRoom()) return false;
     if (this.#sliceEndMs !== undefined) return clock.now() < this.#sliceEndMs;
-    this.#sliceEndMs = clock.now() + SLICE_MS;
+    this.#sliceEndMs = clock.now() + STEP_SLICE_MS;
     clock.setImmediate(() => {
       this.#sliceEndMs = undefined;
       if (!this.isEmpty) onTime();
