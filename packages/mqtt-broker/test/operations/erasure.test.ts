@@ -356,13 +356,14 @@ describe('a run stops', () => {
     await publishMixed('data');
     const plan = await fixture.plan('data/acme/#');
     const withBackup: AskBrokers = async (step) => {
-      if (step.kind === 'forget') await test.meta.put('backup/last', Buffer.from('{}'));
+      if (step.kind === 'settle') await test.meta.put('backup/last', Buffer.from('{}'));
       return await fixture.askBrokers(step);
     };
     await expect(fixture.run(plan, withBackup)).rejects.toMatchObject({
       code: 'ERASURE_INTERRUPTED',
       message: expect.stringContaining('backup'),
     });
+    expect(await fixture.stream('data/#')).toHaveLength(5);
     await fixture.run(plan);
     expect(await fixture.stream('data/#')).toEqual(['1 keep 1', '3 keep 3']);
   });
