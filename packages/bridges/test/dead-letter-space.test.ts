@@ -81,6 +81,18 @@ it('expired dead letters are counted once, although the stream also has those of
   expect([await count(), await count(), await count()]).toEqual([2, 2, 2]);
 });
 
+it('an erased dead letter is not counted, and is not shown as the latest', async () => {
+  await using two = await TwoBrokers.start({ edge: { engine: { streams: streamOf(0) } } });
+  const bridge = await two.startBridge({ url: ['http://erp'], out: ['t/#'] }, { createSink: () => sink });
+  for (const topicName of ['t/other', 't/acme']) {
+    await two.edge.broker.publish({ topicName, payload: 'reading', qos: 1 });
+    await two.advance(1000);
+  }
+  expect(await bridge.countDeadLetters()).toMatchObject({ count: 2, latest: { topicName: 't/acme' } });
+  await two.edge.broker.admin.deleteMessages('t/acme');
+  expect(await bridge.countDeadLetters()).toMatchObject({ count: 1, latest: { topicName: 't/other' } });
+});
+
 it('a count of dead letters does not measure the other streams', async () => {
   const streams = [...streamOf(0), { name: 'history', topicFilter: 'history/#' }];
   await using two = await TwoBrokers.start({ edge: { engine: { streams } } });

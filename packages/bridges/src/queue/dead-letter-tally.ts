@@ -1,5 +1,6 @@
 // Counts the dead letters of a bridge that wait for a resend. The count is polled, and the stream has the dead letters
-// of all bridges, so it is read from its start only after a resend, or after retention has deleted a counted one.
+// of all bridges, so it is read from its start only after a resend or an erasure, or after retention has deleted a
+// counted one.
 
 import { splitRejection } from '@robustmq/mqtt-broker/client/internal';
 import { deadLetterPrefix, isInbound } from '../contract/dead-letter-format.js';
@@ -25,7 +26,7 @@ export interface WaitingDeadLetters {
 
 interface Progress {
   readonly waiting: WaitingDeadLetters;
-  /** Identifies the stream and the last resend. */
+  /** Identifies the stream, the last resend and the last erasure. */
   readonly source: string;
   /** The dead letters below this offset are counted. */
   readonly next: number;
@@ -61,7 +62,8 @@ export class DeadLetterTally {
     ]);
     if (stream === undefined) return undefined;
     const { name, logStart, logEnd } = stream;
-    const source = JSON.stringify([name, broker.admin.bridges.shardOf(`${prefix}#`), record?.resent]);
+    const { bridges } = broker.admin;
+    const source = JSON.stringify([name, bridges.shardOf(`${prefix}#`), record?.resent, bridges.erasures]);
     const isValid = this.#known?.source === source && (this.#known.waiting.firstOffset ?? logStart) >= logStart;
     const known = isValid ? this.#known : undefined;
     if (known && (known.waiting.hasMore || known.next >= logEnd)) return known.waiting;

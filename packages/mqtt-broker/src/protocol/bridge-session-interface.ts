@@ -75,6 +75,8 @@ export interface BridgeSessions {
   subscriptionsOf(clientId: string): Promise<readonly BridgeSubscription[] | undefined>;
   /** Returns the message shard of the stream that covers the whole filter, if there is one. */
   shardOf(filter: string): number | undefined;
+  /** Grows when messages have been erased. What a bridge has noted of stored messages before that may be of erased ones. */
+  readonly erasures: number;
   /** Counts the QoS 0 messages that were dropped because the bridge read too slowly, and the retained ones among them. */
   droppedFor?(clientId: string): { readonly messages: number; readonly retained: number } | undefined;
   /** Records messages that a bridge has neither forwarded nor stored as dead letters. */
