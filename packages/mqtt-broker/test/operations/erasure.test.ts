@@ -438,6 +438,28 @@ describe('Sparkplug births', () => {
     expect(await payloadsIn('spBv1.0/+/DBIRTH/#')).toEqual(['pump 1', 'pump 2']);
   });
 
+  it('are kept if they replace one that stays, which would misname the next data', async () => {
+    await fixture.start({ engine: { streams } });
+    await fixture.publish('spBv1.0/g/NBIRTH/edge', 'earlier');
+    const after = new Date(fixture.test.clock.wallTime());
+    for (const payload of ['replaced', 'current']) await fixture.publish('spBv1.0/g/NBIRTH/edge', payload);
+    await fixture.publish('spBv1.0/g/NDATA/edge', 'data');
+    await fixture.publish('spBv1.0/g/NBIRTH/new', 'only');
+    const { keptBirths } = await fixture.erase('spBv1.0/g/#', { after });
+    expect(await payloadsIn('spBv1.0/#')).toEqual(['earlier', 'current']);
+    expect(await payloadsIn('$sparkplug/certificates/#')).toEqual(['earlier', 'current']);
+    expect(keptBirths.topics).toEqual(['spBv1.0/g/NBIRTH/edge']);
+  });
+
+  it('are kept if they replace one that is kept for its data', async () => {
+    await fixture.start({ engine: { streams } });
+    await fixture.publish('spBv1.0/g/NBIRTH/edge', 'earlier');
+    await fixture.publish('spBv1.0/g/NDATA/edge', 'data');
+    await fixture.publish('spBv1.0/g/NBIRTH/edge', 'current');
+    await fixture.erase('spBv1.0/g/NBIRTH/#');
+    expect(await payloadsIn('$sparkplug/certificates/#')).toEqual(['earlier', 'current']);
+  });
+
   it('are kept for data that follows the plan, unless that follows a new birth', async () => {
     await fixture.start({ engine: { streams } });
     for (const node of ['a', 'b']) await fixture.publish(`spBv1.0/g/NBIRTH/${node}`, `old ${node}`);

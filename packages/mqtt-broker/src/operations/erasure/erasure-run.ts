@@ -18,7 +18,14 @@ import { FENCE_RECORD } from '../../storage/log/fence-record.js';
 import { type ErasureParticipantDeps, type RoundRequest, recordErased } from './erasure-participant.js';
 import type { ErasurePart, ErasurePlan, ErasureStep } from './erasure-types.js';
 import { DEAD_LETTERS, MessageSelector } from './message-selector.js';
-import { birthsNeededBy, birthTopicOf, NeededBirths, SPARKPLUG_FILTERS } from './needed-births.js';
+import {
+  birthsNeededAfter,
+  birthsNeededBy,
+  birthTopicOf,
+  NeededBirths,
+  type Occurrence,
+  SPARKPLUG_FILTERS,
+} from './needed-births.js';
 import { findPlaces, type Place, type PlacesDeps } from './places.js';
 import { checkBackups, checkStorage, inTime, Obstacle } from './preconditions.js';
 import { encodeCursor, type RunState, type ShardProgress } from './run-state.js';
@@ -160,18 +167,20 @@ export class ErasureRun {
   async #surveyPart(progress: ShardProgress): Promise<void> {
     const shard = this.#state.shards.indexOf(progress);
     const selector = this.#selector;
-    const { afterMs = 0 } = this.#request.plan;
+    const { afterMs = 0, plannedAtMs } = this.#request.plan;
+    const nextData = { timeMs: plannedAtMs, shard: this.#state.shards.length, offset: 0 };
+    const addDependent = (topics: readonly string[], occurrence: Occurrence): void => {
+      for (const topic of topics)
+        if (selector.matchesTopic(CERTIFICATES + topic)) this.#births.addDependent(topic, occurrence);
+    };
     const onPage = (messages: readonly ScannedMessage[]): undefined => {
       for (const { message, record } of messages) {
         const occurrence = { timeMs: message.publishedAtMs, shard, offset: record.offset };
         if (this.#state.stage === 'births') this.#births.addBirth(message.topicName, occurrence);
         // Earlier data depends on earlier births, which are not selected either.
-        else if (
-          message.publishedAtMs >= afterMs &&
-          !selector.selects(message, selector.positionOf(progress.shard, record.offset))
-        )
-          for (const topic of birthsNeededBy(message.topicName))
-            if (selector.matchesTopic(CERTIFICATES + topic)) this.#births.addDependent(topic, occurrence);
+        else if (message.publishedAtMs < afterMs) addDependent(birthsNeededAfter(message.topicName), nextData);
+        else if (!selector.selects(message, selector.positionOf(progress.shard, record.offset)))
+          addDependent(birthsNeededBy(message.topicName), occurrence);
       }
     };
     const filters = [...SPARKPLUG_FILTERS, DEAD_LETTERS];

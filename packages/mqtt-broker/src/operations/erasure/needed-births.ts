@@ -2,9 +2,12 @@
 // it, so it cannot be decoded without that birth or its certificate.
 //
 // Two passes over the shards need a constant state for each edge node and device, in whatever order they are read:
-//   1. Find its first and last dependent: a message that needs its birth, and that the erasure does not select.
+//   1. Find its first dependent: a message that needs its birth, and that the erasure does not select.
 //   2. Find its last birth, and its last certificate, before the first dependent.
-// The births and certificates from those up to the last dependent are kept.
+// The births and certificates from those on are kept.
+//
+// A birth that stays must never become the last one, because the next data would then get its names. So if a birth
+// precedes the selection, the data that has yet to arrive counts as a dependent.
 
 import { CERTIFICATES } from '../../protocol/sparkplug-topics.js';
 import { isBirth } from '../../publishing/publish/sparkplug-birth-certificate.js';
@@ -22,12 +25,11 @@ export type Dependents = [
   firstMs: number,
   firstShard: number,
   firstOffset: number,
-  lastMs: number,
   birthMs: number,
   certificateMs: number,
 ];
 
-export const DEPENDENTS_LENGTH: Dependents['length'] = 6;
+export const DEPENDENTS_LENGTH: Dependents['length'] = 5;
 
 export const SPARKPLUG_FILTERS = ['spBv1.0/#', `${CERTIFICATES}#`] as const;
 
@@ -41,6 +43,12 @@ export function birthsNeededBy(topicName: string): string[] {
   return device === undefined || type === 'DBIRTH' ? [ofNode] : [ofNode, `${group}/DBIRTH/${node}/${device}`];
 }
 
+/** Returns the topics of the births that the data after a birth or a certificate needs, and none for another message. */
+export function birthsNeededAfter(topicName: string): string[] {
+  const birthTopic = birthTopicOf(topicName);
+  return isBirth(birthTopic) ? [birthTopic, ...birthsNeededBy(birthTopic)] : [];
+}
+
 export class NeededBirths {
   /** By the topic of the birth. */
   readonly topics: Map<string, Dependents>;
@@ -51,10 +59,9 @@ export class NeededBirths {
 
   /** The first pass. */
   addDependent(birthTopic: string, { timeMs, shard, offset }: Occurrence): void {
-    const known = this.topics.get(birthTopic) ?? [timeMs, shard, offset, timeMs, 0, 0];
-    const [firstMs, firstShard, , lastMs] = known;
+    const known = this.topics.get(birthTopic) ?? [timeMs, shard, offset, 0, 0];
+    const [firstMs, firstShard] = known;
     if (shard !== firstShard && timeMs < firstMs) known.splice(0, 3, timeMs, shard, offset);
-    known[3] = Math.max(lastMs, timeMs);
     this.topics.set(birthTopic, known);
   }
 
@@ -69,14 +76,14 @@ export class NeededBirths {
   /** Returns whether the message is a birth or a certificate that must be kept. */
   has({ topicName, publishedAtMs }: { readonly topicName: string; readonly publishedAtMs: number }): boolean {
     const { known, slot } = this.#find(topicName);
-    return known !== undefined && publishedAtMs >= known[slot] && publishedAtMs <= Math.max(known[3], known[slot]);
+    return known !== undefined && publishedAtMs >= known[slot];
   }
 
-  #find(topicName: string): { readonly known: Dependents | undefined; readonly slot: 4 | 5 } {
+  #find(topicName: string): { readonly known: Dependents | undefined; readonly slot: 3 | 4 } {
     const birthTopic = birthTopicOf(topicName);
     return {
       known: isBirth(birthTopic) ? this.topics.get(birthTopic) : undefined,
-      slot: birthTopic === topicName ? 4 : 5,
+      slot: birthTopic === topicName ? 3 : 4,
     };
   }
 }
