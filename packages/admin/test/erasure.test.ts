@@ -73,6 +73,20 @@ describe('the command', () => {
     expect(await server.stored()).toEqual(['kept', 'newer']);
   });
 
+  it('says how to erase a delayed message that has become due since the preview', async () => {
+    await using server = await started();
+    await server.publish('$delayed/3600/acme/data', 'waiting');
+    const isStored = server.publish('$delayed/1/acme/data', 'due');
+    const before = new Date(server.node.clock.wallTime() + 500).toISOString();
+    await isStored;
+    for await (const { payload } of server.broker.consume('acme/data', { from: 'earliest' }))
+      if (String(payload) === 'due') break;
+    const { text } = await server.run(`messages delete acme/# --before ${before} --yes`);
+    expect(text).toMatch(/1 matching delayed message has become due .* without --before/);
+    expect((await server.run('messages delete acme/# --yes')).text).not.toMatch(/has become due/);
+    expect(await server.stored()).toEqual(['kept']);
+  });
+
   it('shows the progress of a long run', async () => {
     await using server = await started();
     const { erasure } = server.broker.admin;

@@ -52,10 +52,12 @@ export function countsOf(places: readonly Place[]): Record<string, number> {
   return counts;
 }
 
-export function warningsOf({ keptBirths: { count, topics } }: ErasurePart['report']): string[] {
-  if (count === 0) return [];
+export function warningsOf({ keptBirths: { count, topics }, dueMessages }: ErasurePart['report']): string[] {
   const births = plural(count, 'Sparkplug birth or certificate is', 'Sparkplug births and certificates are');
-  return [`${births} kept for data that is not erased, on these topics (at most 100): ${topics.join(', ')}`];
+  const kept = `${births} kept for data that is not erased, on these topics (at most 100): ${topics.join(', ')}`;
+  const delayed = plural(dueMessages, 'matching delayed message has', 'matching delayed messages have');
+  const due = `${delayed} become due after the selected time, and can still be delivered. To erase the published copies, run the command again without --before. That also erases newer messages.`;
+  return [...(count > 0 ? [kept] : []), ...(dueMessages > 0 ? [due] : [])];
 }
 
 export function describeDelay({ nodeId, reason }: DelayedNode): string {

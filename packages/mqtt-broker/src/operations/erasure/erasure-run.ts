@@ -14,7 +14,9 @@ import { assert } from '@robustmq/stdx/assert';
 import { ERASE_BOUNDS_MAX } from '@robustmq/storage-adapter/internal';
 import { CERTIFICATES } from '../../protocol/sparkplug-topics.js';
 import type { KeyedRecord } from '../../storage/log/compacted-shard-cache.js';
+import { offsetOfPublished } from '../../storage/log/delayed-publish-marker.js';
 import { FENCE_RECORD } from '../../storage/log/fence-record.js';
+import { StoredMessage } from '../../storage/log/stored-message.js';
 import { type ErasureParticipantDeps, type RoundRequest, recordErased } from './erasure-participant.js';
 import type { ErasurePart, ErasurePlan, ErasureStep } from './erasure-types.js';
 import { DEAD_LETTERS, MessageSelector } from './message-selector.js';
@@ -73,7 +75,7 @@ export class ErasureRun {
     const keptBirths = { count: 0, topics: [] };
     const run = new ErasureRun(
       request,
-      { stage: 'dependents', round: 0, shards: [], births: [], keptBirths, lastBackup },
+      { stage: 'dependents', round: 0, shards: [], births: [], keptBirths, dueMessages: 0, lastBackup },
       deps,
     );
     await run.#findPlaces();
@@ -267,15 +269,27 @@ export class ErasureRun {
       const current = new Set((await currentOf(matches.map(keyedRecordOf))).map(({ offset }) => offset));
       const erased = this.#withoutNeededBirths(matches.filter(({ record }) => current.has(record.offset)));
       progress.messages += erased.length;
-      if (dryRun || erased.length === 0) return;
-      await recordErased([[place.queue, erased.length]], plan, this.#deps);
-      await inTime(clock, `writing to the shard ${shard}`, owner.removeRecords(erased.map(keyedRecordOf)));
+      if (!dryRun && erased.length > 0) {
+        await recordErased([[place.queue, erased.length]], plan, this.#deps);
+        await inTime(clock, `writing to the shard ${shard}`, owner.removeRecords(erased.map(keyedRecordOf)));
+      }
+      if (place.kind === 'delayed') this.#countDue(matches);
     };
     progress.from = await scanPart({ ...progress, place, filters: this.#selector.filters, onPage }, this.#deps);
     if (dryRun || progress.from < progress.to || !(progress.hasMatch || this.#state.round === 1)) return;
     await currentOf([]); // a match that has been replaced only in memory would survive the merge
     await checkStorage(storage, [shard]);
     await storage.eraseRecords(shard, { bounds: [], from: 0, to: await this.#endOf(shard), standIn });
+  }
+
+  /** Follows their removal, because a message that was due before that may have been published nevertheless. */
+  #countDue(delayed: readonly ScannedMessage[]): void {
+    const nowMs = this.#deps.clock.wallTime();
+    for (const { record } of delayed) {
+      const message = new StoredMessage(record.payload);
+      const isDue = message.publishedAtMs >= this.#request.plan.beforeMs && message.publishedAtMs <= nowMs;
+      if (isDue && offsetOfPublished(message) === undefined) this.#state.dueMessages++;
+    }
   }
 
   /** A group stores its backlog from memory at any time, so a later record there may be an earlier message. */
@@ -324,7 +338,7 @@ export class ErasureRun {
     });
     return {
       cursor,
-      report: { places, keptBirths: state.keptBirths },
+      report: { places, keptBirths: state.keptBirths, dueMessages: state.dueMessages },
       progress: cursor === undefined ? 1 : progressOf(state),
     };
   }

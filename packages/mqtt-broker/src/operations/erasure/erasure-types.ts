@@ -41,6 +41,11 @@ export interface ErasureReport {
     /** The topics of the births, at most 100. */
     readonly topics: readonly string[];
   };
+  /**
+   * The matching delayed messages that have become due since `before`. They are published as later messages, which only
+   * another erasure, without `before`, removes. Storage in memory does not count them.
+   */
+  readonly dueMessages: number;
 }
 
 export interface ErasurePartRequest {

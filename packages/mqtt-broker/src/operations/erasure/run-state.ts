@@ -35,6 +35,7 @@ export interface RunState {
   readonly shards: ShardProgress[];
   births: (readonly [string, Dependents])[];
   readonly keptBirths: { count: number; readonly topics: string[] };
+  dueMessages: number;
   /** The revision of the last backup's record when the run began. */
   readonly lastBackup: number;
 }
@@ -61,6 +62,7 @@ export function decodeCursor(cursor: string): RunState {
         count: wholeNumber(kept['count'], 'count'),
         topics: list(kept['topics'], 'topics').map((one) => text(one, 'a topic')),
       },
+      dueMessages: wholeNumber(fields['dueMessages'], 'dueMessages'),
       lastBackup: wholeNumber(fields['lastBackup'], 'lastBackup'),
     };
   });
