@@ -44,7 +44,7 @@ export function registerBridgeMetrics(
   );
   counter(
     'bridge_duplicates_total',
-    'Rows that PostgreSQL already had under their id, and that were skipped.',
+    'Rows that PostgreSQL already had under their id, and that were not inserted again.',
     ({ stats }) => stats.duplicates,
   );
   counter(

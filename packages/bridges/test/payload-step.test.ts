@@ -215,22 +215,43 @@ describe.each<Kind>(['webhook', 'PostgreSQL'])('Sparkplug for %s', (kind) => {
     expect(two.bridge.stats).toMatchObject({ sent: 3, skipped: 1, refused: 1 });
   });
 
-  if (kind === 'PostgreSQL')
-    it('resumes between a rebirth and the data of the same millisecond', async () => {
-      await using bridge = await start(kind, settings, STREAMS);
-      const { two } = bridge;
-      const publish = (type: string, metric: object) =>
-        two.edge.broker.publish({ topicName: `spBv1.0/g/${type}/n`, payload: encode(1000, [metric]), qos: 1 });
-      await publish('NBIRTH', { name: 'heat', alias: 0, value: 1 });
-      await publish('NBIRTH', { name: 'speed', alias: 0, value: 2 });
-      await two.idle();
-      await two.bridge.close();
-      await publish('NDATA', { alias: 0, value: 3 });
-      await two.advance(10);
-      await bridge.restart();
-      await two.advance(10);
-      expect(metricsOf(bridge.delivered())).toEqual(['NBIRTH heat 1', 'NBIRTH speed 2', 'NDATA speed 3']);
-    });
+  it('resumes between a rebirth and the data of the same millisecond', async () => {
+    await using bridge = await start(kind, settings, STREAMS);
+    const { two } = bridge;
+    const publish = (type: string, metric: object) =>
+      two.edge.broker.publish({ topicName: `spBv1.0/g/${type}/n`, payload: encode(1000, [metric]), qos: 1 });
+    await publish('NBIRTH', { name: 'heat', alias: 0, value: 1 });
+    await publish('NBIRTH', { name: 'speed', alias: 0, value: 2 });
+    await two.idle();
+    await two.bridge.close();
+    await publish('NDATA', { alias: 0, value: 3 });
+    await two.advance(10);
+    await bridge.restart();
+    await two.advance(10);
+    expect(metricsOf(bridge.delivered())).toEqual(['NBIRTH heat 1', 'NBIRTH speed 2', 'NDATA speed 3']);
+  });
+
+  it('decodes redelivered data that has the millisecond of a rebirth', async () => {
+    await using bridge = await start(kind, settings, STREAMS);
+    const { two, target, database } = bridge;
+    const publish = (type: string, metric: object) =>
+      two.edge.broker.publish({ topicName: `spBv1.0/g/${type}/n`, payload: encode(1000, [metric]), qos: 1 });
+    target.isUp = false;
+    database.isUp = false;
+    await Promise.all([
+      publish('NBIRTH', { name: 'heat', alias: 0, value: 1 }),
+      publish('NDATA', { alias: 0, value: 2 }),
+      publish('NBIRTH', { name: 'speed', alias: 0, value: 3 }),
+      publish('NDATA', { alias: 0, value: 4 }),
+    ]);
+    await two.advance(5000);
+    target.isUp = true;
+    database.isUp = true;
+    await two.advance(60_000);
+    const expected = ['NBIRTH heat 1', 'NBIRTH speed 3', 'NDATA heat 2', 'NDATA speed 4'];
+    expect(metricsOf(bridge.delivered()).sort()).toEqual(expected);
+    expect(bridge.deadLetters()).toEqual([]);
+  });
 
   it('applies when and changed to each metric, and numbers the rows before them', async () => {
     await using bridge = await start(
