@@ -81,9 +81,9 @@ describe('the command', () => {
     await isStored;
     for await (const { payload } of server.broker.consume('acme/data', { from: 'earliest' }))
       if (String(payload) === 'due') break;
-    const { text } = await server.run(`messages delete acme/# --before ${before} --yes`);
-    expect(text).toMatch(/1 matching delayed message has become due .* without --before/);
-    expect((await server.run('messages delete acme/# --yes')).text).not.toMatch(/has become due/);
+    const { outcome, text } = await server.run(`messages delete acme/# --before ${before} --yes`);
+    expect([outcome, text]).toEqual(['OPERATION_FAILED', expect.stringContaining('again without --before')]);
+    expect((await server.run('messages delete acme/# --yes')).outcome).toBe(0);
     expect(await server.stored()).toEqual(['kept']);
   });
 

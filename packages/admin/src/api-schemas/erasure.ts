@@ -22,6 +22,9 @@ const fields = {
     .describe('The totals so far, for each stream and each other kind of place.'),
   keptBirthCount: z.number().describe('The matching Sparkplug births and certificates that stay for other data.'),
   keptBirthTopics: z.array(z.string()).describe('The topics of the births, at most 100.'),
+  dueMessageCount: z
+    .number()
+    .describe('The matching delayed messages that were published since `before`. Only a later erasure removes them.'),
   delayedNodes: z
     .array(z.object({ nodeId, reason: z.enum(['down', 'diskFull', 'diskFailed']) }))
     .optional()

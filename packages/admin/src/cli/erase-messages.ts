@@ -30,7 +30,7 @@ const PLACES: Readonly<Record<Erasure['places'][number]['kind'], string>> = {
   groupBacklogs: 'backlogs of share groups',
 };
 
-/** Errors: USAGE, DECLINED, INTERRUPTED, and those of the operation. */
+/** Errors: USAGE, DECLINED, INTERRUPTED, OPERATION_FAILED, and those of the operation. */
 export async function eraseMessages(flags: EraseFlags, context: CommandContext): Promise<void> {
   const { client, stop, asks, result, warn, confirm } = context;
   const after = timeOf('--after', flags.after, context);
@@ -66,6 +66,8 @@ export async function eraseMessages(flags: EraseFlags, context: CommandContext):
     `After a restore from an older backup, run: ${repeat}`,
   ]);
   warn(output);
+  if (output.dueMessageCount > 0)
+    throw new RuntimeError('OPERATION_FAILED', 'the erasure is incomplete: run it again without --before');
 }
 
 function timeOf(flag: string, text: string | undefined, { parseTime }: CommandContext): string | undefined {

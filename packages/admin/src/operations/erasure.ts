@@ -179,6 +179,7 @@ async function outputOf(plan: ErasurePlan, { cursor, progress, report }: Erasure
     places: placesOf(report),
     keptBirthCount: report.keptBirths.count,
     keptBirthTopics: [...report.keptBirths.topics],
+    dueMessageCount: report.dueMessages,
     delayedNodes,
     notErased: NOT_ERASED,
     warnings: [
