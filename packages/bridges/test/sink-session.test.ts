@@ -70,6 +70,19 @@ describe('messages for a sink', () => {
     expect((await two.edge.running.admin.client('$bridge/cloud'))?.waiting).toBe(0);
   });
 
+  it('count as dropped at QoS 0 if their session ends first', async () => {
+    const sink = new MemorySink();
+    const { two } = await start(sink);
+    await using _ = two;
+    const publish = (payload: string) => two.edge.broker.publish({ topicName: 'alarms/a', payload, qos: 0 });
+    await publish('sent');
+    await two.idle();
+    sink.answer = () => Promise.reject(new BridgeError('UNREACHED', 'status 401'));
+    await Promise.all(['1', '2', '3'].map(publish));
+    await two.idle();
+    expect([sink.batches.flat(), two.bridge.shortfall?.droppedQos0Messages]).toEqual([['sent'], 3]);
+  });
+
   it('have unique ids, even if they are identical, and keep them after a kill', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink);

@@ -25,12 +25,16 @@ it.each(['mqtt', 'mqtts', 'ws', 'wss', 'http', 'https', 'kafka', 'kafkas', 'post
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const standard = getDefaultAutoSelectFamilyAttemptTimeout();
     using connect = jest.spyOn(Socket.prototype, 'connect');
-    const url = [`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`];
+    const { port } = server.address() as AddressInfo;
+    const url = [`${scheme}://127.0.0.1:${port}`];
     await expect(
       connectOnce('cloud', { ...SETTINGS, url }, { clock: systemClock, clusterId: 'edge' }),
     ).rejects.toThrow();
-    // `net.connect()` passes its arguments on as one array.
-    const timeouts = connect.mock.calls.map((call) => Object(call.flat()[0]).autoSelectFamilyAttemptTimeout);
+    // `net.connect()` passes its arguments on as one array. The spy also sees the other sockets of the process.
+    const own = connect.mock.calls
+      .map((call) => Object(call.flat()[0]))
+      .filter((one) => Number(one.port ?? one) === port);
+    const timeouts = own.map((options) => options.autoSelectFamilyAttemptTimeout);
     expect([new Set(timeouts), getDefaultAutoSelectFamilyAttemptTimeout()]).toEqual([new Set([2500]), standard]);
   },
 );
