@@ -80,12 +80,12 @@ function sparkplug(metrics: number, messages: number): Job {
     table: 'metrics',
     columns: { time: 'json.time', node: 'json.node', name: 'json.name', value: 'json.number' },
     settings: ['bridges.remote.decode=sparkplug', 'streams.births.filter=$sparkplug/certificates/#'],
-    toRows: `const [, , type, node] = msg.topic.split('/');
+    toRows: `const [, , type, edge] = msg.topic.split('/');
       const { metrics } = state.sparkplug.decodePayload(msg.payload);
-      if (type === 'NBIRTH') state.aliases.set(node, new Map(metrics.map((one) => [Number(one.alias), one.name])));
-      const names = state.aliases.get(node);
+      if (type === 'NBIRTH') state.aliases.set(edge, new Map(metrics.map((one) => [Number(one.alias), one.name])));
+      const names = state.aliases.get(edge);
       for (const { alias, timestamp, value } of metrics)
-        rows.push({ time: new Date(Number(timestamp)), node, name: names.get(Number(alias)), value })`,
+        rows.push({ time: new Date(Number(timestamp)), node: edge, name: names.get(Number(alias)), value })`,
     topic: topicOf('NDATA'),
     payload: (index) => payloads[index % payloads.length] as Buffer,
     prepare: (port) => publishAll(port, { count: DEVICES, topic: topicOf('NBIRTH'), payload: () => encode(0, true) }),
