@@ -29,7 +29,9 @@ export const BRIDGE_SHORTFALL = {
   droppedQos0MessagesSinceStart: z
     .number()
     .optional()
-    .describe('The QoS 0 messages that were dropped because the target was too slow or the connection ended, since the node started.'),
+    .describe(
+      'The QoS 0 messages that were dropped because the target was too slow or the connection ended, since the node started.',
+    ),
   heldMessages: z
     .number()
     .optional()
